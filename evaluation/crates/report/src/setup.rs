@@ -100,7 +100,7 @@ impl Setup {
         String::from_iter(own.map(|(key, value)| format!(", {key} = {}", bare(value))))
     }
 
-    /// The value of `--fault` that injects this fault soon after the start.
+    /// The value of `--fault` that injects this fault as soon as the system works.
     pub(super) fn option(&self, index: usize) -> Option<String> {
         let fault = self.scenario.get("fault")?.get(index)?.as_table()?;
         let part = |mark: &str, key| {
@@ -111,7 +111,12 @@ impl Setup {
         };
         let own = fault.iter().filter(|(key, _)| !SCHEDULING.contains(&key.as_str()));
         let settings = String::from_iter(own.map(|(key, value)| format!(",{key}={}", bare(value))));
-        Some(format!("{}{}@1s{}{settings}", part("", "do"), part(":", "target"), part("+", "heal")))
+        Some(format!(
+            "{}{}@0s{},after=steady{settings}",
+            part("", "do"),
+            part(":", "target"),
+            part("+", "heal")
+        ))
     }
 
     /// The settings of a check, without their secrets.
