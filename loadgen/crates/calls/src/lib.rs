@@ -6,7 +6,6 @@ pub mod control;
 mod conversation;
 pub mod name;
 mod protocols;
-mod sql;
 #[cfg(test)]
 mod tests;
 

@@ -2,7 +2,7 @@ use proptest::{collection::vec, prelude::*, sample::Index};
 
 use crate::{
     Phase::{Reply, Request},
-    sql::Dialect,
+    protocols::sql::{self, Dialect},
     *,
 };
 

@@ -161,7 +161,16 @@ impl ContainerCluster {
             placement.data = DATA.to_owned();
         }
         let kernel = agents
-            .map(|agents| Kernel::new(agents, endpoints, &placements, &subnets, outside))
+            .map(|agents| {
+                Kernel::new(
+                    agents.launcher,
+                    agents.launched.into_inner(),
+                    endpoints,
+                    &placements,
+                    &subnets,
+                    outside,
+                )
+            })
             .transpose()?;
         let fabric = if let Method::Proxy(proxy, _) = method {
             let here = match resources.subnet {

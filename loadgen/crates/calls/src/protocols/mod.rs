@@ -4,6 +4,7 @@ mod http;
 mod mysql;
 mod postgres;
 mod redis;
+pub(crate) mod sql;
 
 use crate::{Outcome, Phase, Protocol, name};
 

@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::{Kind, MAX_OPEN, Parser, Request, Step, Stop, head};
-use crate::{
-    Outcome, Phase,
+use super::{
+    Kind, MAX_OPEN, Parser, Request, Step, Stop, head,
     sql::{self, Dialect},
 };
+use crate::{Outcome, Phase};
 
 const GREETING: u8 = 10;
 const COM_QUIT: u8 = 0x01;

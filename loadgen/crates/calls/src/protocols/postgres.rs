@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::{Kind, MAX_OPEN, Parser, Request, Step, Stop, error, head};
-use crate::{
-    Outcome,
+use super::{
+    Kind, MAX_OPEN, Parser, Request, Step, Stop, error, head,
     sql::{self, Dialect},
 };
+use crate::Outcome;
 
 /// The server ignores the rest of a statement's name.
 const MAX_NAME: usize = 63;

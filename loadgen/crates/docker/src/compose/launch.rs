@@ -19,13 +19,13 @@ use veil_types::NodeId;
 use super::{
     cli::Cli,
     config::{entries, items, text},
-    plan::{Container, NAMESPACES, Plan},
+    plan::{NAMESPACES, Plan},
 };
 use crate::{
     engine::Engine,
     error::failed,
     health::{Health, Outcome, POLL_INTERVAL},
-    network::early::EarlyAgents,
+    network::early::{EarlyAgents, Planned},
     order::Order,
 };
 
@@ -44,7 +44,7 @@ pub(super) struct Launch<'a> {
     cli: &'a Cli<'a>,
     plan: &'a Plan,
     pace: &'a Pace,
-    members: Vec<(NodeId, &'a Container)>,
+    members: Vec<Planned<'a>>,
     agents: Option<&'a EarlyAgents>,
     /// The configuration, without conditions for which Compose would wait.
     config: Value,
@@ -95,6 +95,7 @@ impl<'a> Launch<'a> {
                 .copied()
                 .zip(&plan.nodes)
                 .chain((FIRST_SERVICE..).zip(&plan.others))
+                .map(|(id, one)| Planned { id, container: &one.container, addresses: &one.addresses })
                 .collect(),
             agents,
             config,
@@ -134,7 +135,7 @@ impl<'a> Launch<'a> {
             started.map_err(failed(format!("start the service {name}")))?;
         }
         if let Some(agents) = self.agents.filter(|_| namespace_owners(settings).next().is_none()) {
-            agents.attach(self.engine, &self.members, name).await;
+            agents.attach(self.engine, &self.members, container).await;
         }
         is_started.send_replace(true);
         Ok(())

@@ -1,7 +1,7 @@
 //! Gives each service of a project its agent before the services that depend on it start. Their connections are then
 //! observed from the first byte, with the statements that they prepare.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use loadgen_sandbox::network::agent::Request;
 use parking_lot::Mutex;
@@ -11,12 +11,20 @@ use super::{
     agent::{Launcher, Target},
     kernel::{Launched, hosts},
 };
-use crate::{compose::Container, engine::Engine};
+use crate::engine::Engine;
+
+/// A container of a project, which need not run yet.
+pub(crate) struct Planned<'a> {
+    pub(crate) id: NodeId,
+    /// Its name in the engine.
+    pub(crate) container: &'a str,
+    pub(crate) addresses: &'a [IpAddr],
+}
 
 /// The agents that run before all containers do.
 pub(crate) struct EarlyAgents {
-    pub(super) launcher: Launcher,
-    pub(super) launched: Mutex<Vec<Launched>>,
+    pub(crate) launcher: Launcher,
+    pub(crate) launched: Mutex<Vec<Launched>>,
 }
 
 impl EarlyAgents {
@@ -25,21 +33,17 @@ impl EarlyAgents {
     }
 
     /// Starts the agent of one of these members, if calls are observed. A failure is left to the later, regular attempt.
-    pub(crate) async fn attach(
-        &self,
-        engine: &Engine,
-        members: &[(NodeId, &Container)],
-        name: &str,
-    ) -> Option<()> {
-        let (id, own) = *members.iter().find(|(_, one)| self.launcher.observes_calls && one.name == name)?;
-        let hosts = hosts(members.iter().map(|(id, _)| *id));
-        let pid = engine.state(&own.container).await.ok()??.pid.filter(|pid| *pid > 0)?;
-        let target = Target { name: &own.container, pid, address: *own.addresses.first()? };
+    pub(crate) async fn attach(&self, engine: &Engine, members: &[Planned<'_>], name: &str) -> Option<()> {
+        let Planned { id, addresses, .. } =
+            *members.iter().find(|one| self.launcher.observes_calls && one.container == name)?;
+        let hosts = hosts(members.iter().map(|one| one.id));
+        let pid = engine.state(name).await.ok()??.pid.filter(|pid| *pid > 0)?;
+        let target = Target { name, pid, address: *addresses.first()? };
         let (agent, link_local) = self.launcher.launch(Some(target), *hosts.get(&id)?, &hosts).await.ok()?;
         let mut peers = BTreeMap::new();
-        for (id, member) in members {
-            for address in &member.addresses {
-                peers.entry(*address).or_insert(*hosts.get(id)?);
+        for member in members {
+            for address in member.addresses {
+                peers.entry(*address).or_insert(*hosts.get(&member.id)?);
             }
         }
         agent.call::<()>(Request::Set(peers, Vec::new())).await.ok()?;

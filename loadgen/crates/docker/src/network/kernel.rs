@@ -30,7 +30,6 @@ use veil_types::NodeId;
 use super::{
     agent::{Agent, Launcher, Target},
     blackhole::Blackhole,
-    early::EarlyAgents,
     probe,
 };
 use crate::container::Container;
@@ -56,7 +55,7 @@ impl Endpoint {
 }
 
 /// A new agent.
-pub(super) struct Launched {
+pub(crate) struct Launched {
     pub(super) id: NodeId,
     pub(super) pid: i64,
     pub(super) agent: Agent,
@@ -110,7 +109,8 @@ impl State {
 impl Kernel {
     /// `outside` has the addresses from which clients connect.
     pub(crate) fn new(
-        EarlyAgents { launcher, launched }: EarlyAgents,
+        launcher: Launcher,
+        launched: Vec<Launched>,
         mut endpoints: Vec<Endpoint>,
         placements: &[Placement],
         subnets: &[String],
@@ -131,7 +131,7 @@ impl Kernel {
                 .extend(endpoint.addresses.iter().map(|address| (*address, hosts[&endpoint.container.id])));
         }
         let mut state = State { addresses, ..State::default() };
-        for early in launched.into_inner() {
+        for early in launched {
             if endpoints.iter().any(|endpoint| endpoint.container.id == early.id) {
                 state.add(early, &hosts);
             }

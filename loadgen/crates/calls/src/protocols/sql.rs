@@ -1,6 +1,6 @@
 //! Names an SQL statement by its verb and its table. The text may be cut off, and in any dialect, which rules out a parser.
 
-use crate::protocols::{Kind, Request};
+use super::{Kind, Request};
 
 const VERBS: [(Kind, &str); 6] = [
     (
