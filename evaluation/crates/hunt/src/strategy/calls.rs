@@ -90,10 +90,11 @@ const RACING: Filter = |call| NAMED_COMMITS(call) || (call.access == Access::Wri
 
 /// What is most likely to show a bug for its cost, in that order.
 const FIRST: [(Way, Phase, Filter); 16] = [
-    (RESET, Reply, COMMITS),
+    // After a lost reply, these could hit the retry of a request that has already had its effect, and show nothing.
     (UNAVAILABLE, Request, ANY),
     (RATE_LIMIT, Request, ANY),
     (RESET, Request, HTTP_WRITES),
+    (RESET, Reply, COMMITS),
     (Kills(Caller), Reply, COMMITS),
     (Kills(Callee), Reply, HTTP_WRITES),
     (Stops(Caller), Request, HTTP_WRITES),

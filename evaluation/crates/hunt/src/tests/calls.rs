@@ -48,6 +48,12 @@ fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
 }
 
 #[test]
+fn a_request_is_rejected_before_any_reply_is_lost() {
+    let all = at_calls(&play_with(APPLICATION, "--time-limit 2m", calls, correct).0);
+    assert!(all[..2].iter().all(|one| one.starts_with("reject_call")), "{all:#?}");
+}
+
+#[test]
 fn many_calls_leave_time_for_the_other_faults_that_a_pass_requires() {
     let many = |_: &[Fault]| {
         (0..60).map(|n| CallCount { name: format!("INSERT t{n}"), ..calls(&[]).remove(3) }).collect()

@@ -90,12 +90,13 @@ fn assert_passes(mut project: Project, scenario: &str) {
     project.0.disable_cleanup(false);
 }
 
-/// The types that `evaluation try` offers.
+/// The types that `evaluation try` offers, apart from those that need a call or a request to aim at.
 fn applicable_faults(project: &Project, scenario: &str) -> Vec<String> {
     let (code, printed) = project.output(&["try", scenario]);
     assert_eq!(code, 0, "{printed}");
     let list = printed.lines().find_map(|line| line.strip_prefix("faults that can be injected here: "));
-    list.expect(&printed).split(", ").map(str::to_owned).collect()
+    let kinds = list.expect(&printed).split(", ");
+    kinds.filter(|kind| !kind.ends_with("_call") && *kind != "duplicate_request").map(str::to_owned).collect()
 }
 
 /// A random order, without those that `docs/testing/known-anomalies.md` excludes.
