@@ -68,7 +68,7 @@ pub(crate) enum Message {
     /// A warning for the user.
     Notice(String),
     /// The system works. The answer is a line with the next trial as a scenario, or `null`.
-    Steady(Status),
+    Steady(Box<Status>),
 }
 
 /// The hunt, as a run sees it.
@@ -104,7 +104,7 @@ impl Parent {
     }
 
     fn ask(&self, status: Status) -> Result<Option<Vec<Fault>>> {
-        self.send(&Message::Steady(status))?;
+        self.send(&Message::Steady(Box::new(status)))?;
         let mut line = String::new();
         BufReader::new(&*self.socket.lock()).read_line(&mut line)?;
         let Some(text) = serde_json::from_str::<Option<String>>(&line)? else { return Ok(None) };

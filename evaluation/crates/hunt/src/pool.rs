@@ -184,7 +184,7 @@ impl Pool {
                 Message::Steady(status) => {
                     let trial = chooser
                         .as_mut()
-                        .and_then(|choose| choose(status))
+                        .and_then(|choose| choose(*status))
                         .map(|trial| trial.to_redacted_toml());
                     let _ =
                         lines.get_mut().write_all(format!("{}\n", serde_json::json!(trial)).as_bytes()).await;

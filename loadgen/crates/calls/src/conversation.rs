@@ -109,7 +109,7 @@ impl Conversation {
         match kind {
             Kind::Session => {}
             Kind::Autocommit(is_on) => {
-                (self.is_autocommit_off, self.transaction) = (!is_on, (!is_on).then(String::new))
+                (self.is_autocommit_off, self.transaction) = (!is_on, (!is_on).then(String::new));
             }
             Kind::Read | Kind::Write => {
                 self.has_written |= kind == Kind::Write;

@@ -101,7 +101,7 @@ impl Parser for MySql {
         };
         match (self.open.pop_front_if(is_first), body) {
             (Some(Open::Prepare(request)), &[OK, a, b, c, d, ..]) => {
-                _ = self.statements.insert([a, b, c, d], request)
+                _ = self.statements.insert([a, b, c, d], request);
             }
             (None | Some(Open::Prepare(_) | Open::Other), _) => {}
             (_, &[ERR, a, b, ..]) => found.push(Outcome::Error(u16::from_le_bytes([a, b]).to_string())),

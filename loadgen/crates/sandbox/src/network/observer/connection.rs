@@ -101,7 +101,7 @@ impl Connection {
             Action::Lose => {}
             _ if segment.is_reset() => {}
             Action::Reset => {
-                out.extend([segment.reset_receiver(), segment.reset_sender()].map(Output::Forged))
+                out.extend([segment.reset_receiver(), segment.reset_sender()].map(Output::Forged));
             }
             Action::Reject(_) if !is_behind => out.push(Output::Forged(segment.reset_sender())),
             Action::Reject(_) if length == 0 => {}
