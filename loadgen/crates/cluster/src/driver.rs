@@ -229,6 +229,12 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
+    /// Whether a [stop](NodeControl::stop) in progress has sent its signal. A container engine can take seconds for that.
+    #[doc(hidden)]
+    fn has_signalled(&self, _: NodeId) -> bool {
+        true
+    }
+
     /// The first step of a power cut: stops a node without waiting for its disk. Where the driver can, its links are
     /// silent until its restart.
     #[doc(hidden)]

@@ -162,6 +162,10 @@ impl Cluster for ContainerCluster {
         self.fabric.as_ref()?.calls()
     }
 
+    fn has_signalled(&self, node: NodeId) -> bool {
+        self.container(node).is_ok_and(|container| container.is_signalled.load(Ordering::SeqCst))
+    }
+
     fn halt(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(async move { self.power_off(self.container(node)?).await })
     }

@@ -88,6 +88,8 @@ pub(crate) struct Container {
     pub(crate) ignores_health: AtomicBool,
     /// Whether a fault may have made it exit with 0 since its last start.
     pub(crate) is_interrupted: AtomicBool,
+    /// Whether the engine has delivered a signal to end it since its last start.
+    pub(crate) is_signalled: Arc<AtomicBool>,
     /// Its first process and its ID, when it was last seen running.
     last_seen: Mutex<Option<(i64, String)>>,
     /// While it is throttled, its own CPU limit: `NanoCpus`, period and quota.
@@ -122,6 +124,7 @@ impl Container {
             is_exempt: AtomicBool::default(),
             ignores_health: AtomicBool::default(),
             is_interrupted: AtomicBool::default(),
+            is_signalled: Arc::default(),
             last_seen: Mutex::default(),
             own_cpus: Mutex::default(),
             earlier_log_bytes: AtomicU64::default(),
@@ -160,6 +163,7 @@ impl Container {
             .await
             .map_err(failed(format!("start {}", self.name)))?;
         self.is_interrupted.store(false, Ordering::SeqCst);
+        self.is_signalled.store(false, Ordering::SeqCst);
         if self.clock.is_wrong() { self.attach_clock().await } else { Ok(()) }
     }
 
@@ -184,8 +188,10 @@ impl Container {
         self.is_interrupted.store(!is_killed && !is_ignored, Ordering::SeqCst);
         let engine = self.engine.clone();
         let name = self.name.clone();
+        let is_signalled = self.is_signalled.clone();
         let noticed = tokio::spawn(async move {
             engine.signal(&name, &signal).await?;
+            is_signalled.store(true, Ordering::SeqCst);
             drop(turn);
             let ended = engine.until_ended(&name, if is_killed { Duration::ZERO } else { limit }).await;
             drop(should_run);

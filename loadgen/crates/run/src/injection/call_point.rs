@@ -18,7 +18,7 @@ use veil_types::NodeId;
 use crate::calls::Calls;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How long a message stays held for a stop signal to arrive. The member may need it to finish its work.
+/// How long a message stays held after a stop signal, for the handler to run. The member may need it to finish its work.
 const SIGNAL_DELAY: Duration = Duration::from_millis(400);
 
 /// A fault at a call.
@@ -111,11 +111,18 @@ impl Effect for Breaking {
             match kind.process_state() {
                 ProcessState::Stopped if is_own_reply => self.at.clear().await?,
                 ProcessState::Stopped => {
-                    let release = async {
+                    let mut stop = self.on_node.inject(cluster);
+                    let handled = async {
+                        while !cluster.has_signalled(self.node) {
+                            sleep(POLL_INTERVAL).await;
+                        }
                         sleep(SIGNAL_DELAY).await;
-                        self.at.clear().await
                     };
-                    let (stopped, released) = tokio::join!(self.on_node.inject(cluster), release);
+                    tokio::select! {
+                        stopped = &mut stop => return stopped.and(self.at.clear().await.map_err(Into::into)),
+                        () = handled => {}
+                    }
+                    let (stopped, released) = tokio::join!(stop, self.at.clear());
                     return stopped.and(released.map_err(Into::into));
                 }
                 _ => {}
