@@ -198,7 +198,10 @@ fn overloaded_machine(Case { run, finding, .. }: &Case<'_>) -> Grounds {
         });
         let prompt =
             own.filter(|one| one.latency_ns() < Some(run.scenario.load.timeout.as_nanos() as u64 / 10));
-        prompt.count() > 1 && is_overloaded(last.began_s - BEFORE_S..last.began_s)
+        // Pressure has a ceiling, so only stalls show that the machine has become busier still.
+        let has_stalled =
+            run.stalls().overlap_s(last.healed_s, last.ended_s) > 0.1 * (last.ended_s - last.healed_s);
+        !has_stalled && prompt.count() > 1 && is_overloaded(last.began_s - BEFORE_S..last.began_s)
     };
     let has_timed_out = match finding.rule {
         Rule::Steady => last.state == State::Unanswered && !was_prompt(),
