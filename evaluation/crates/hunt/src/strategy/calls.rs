@@ -95,9 +95,10 @@ const FIRST: [(Way, Phase, Filter); 16] = [
     (RATE_LIMIT, Request, ANY),
     (RESET, Request, HTTP_WRITES),
     (RESET, Reply, COMMITS),
-    (Kills(Caller), Reply, COMMITS),
-    (Kills(Callee), Reply, HTTP_WRITES),
+    // Each restart takes seconds, and there are far fewer HTTP calls than commits.
     (Stops(Caller), Request, HTTP_WRITES),
+    (Kills(Callee), Reply, HTTP_WRITES),
+    (Kills(Caller), Reply, COMMITS),
     (RESET, Request, COMMITS),
     (HOLD, Request, RACING),
     (LOSE, Request, HTTP_WRITES),
