@@ -13,7 +13,10 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Begin", &["dev", "join", "invite", "register", "login", "logout"]),
     (
         "Images",
-        &["seal", "view", "list", "describe", "views", "withdraw", "delete", "inspect", "repair", "restore"],
+        &[
+            "seal", "view", "list", "describe", "views", "withdraw", "delete", "undelete", "inspect",
+            "repair", "restore",
+        ],
     ),
     (
         "Sharing",

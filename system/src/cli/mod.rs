@@ -124,6 +124,7 @@ enum Command {
     Views(describe::ViewsArgs),
     Withdraw(describe::WithdrawArgs),
     Delete(delete::DeleteArgs),
+    Undelete(delete::UndeleteArgs),
     Album(album::AlbumArgs),
     View(view::ViewArgs),
     Inspect(inspect::InspectArgs),
@@ -292,6 +293,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::RecoveryCode(args) => block_on(devices::recovery_code(args)),
         Command::DeleteAccount(args) => block_on(devices::delete_account(args)),
         Command::Delete(args) => block_on(delete::run(args)),
+        Command::Undelete(args) => block_on(delete::undelete(args)),
         Command::Album(args) => block_on(album::run(args)),
         Command::Seal(args) => block_on(seal::run(args)),
         Command::List(args) => block_on(list::run(args)),
@@ -358,7 +360,7 @@ fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Resu
     // The runtime is compiled for each type of future, and every command has its own.
     let command: Pin<&mut dyn Future<Output = anyhow::Result<T>>> = pin!(command);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    runtime.context("cannot start the runtime")?.block_on(command)
+    runtime.context("cannot start the runtime")?.block_on(args::session::with_checkpoint(command))
 }
 
 /// Maximum size of a sealed file, bytes.

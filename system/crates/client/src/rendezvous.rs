@@ -1,12 +1,14 @@
-//! Signals between peers, which the leader passes on. Older nodes [refuse](crate::ClientError::needs_upgrade) them.
+//! Signals and inventories of peers, which the leader passes on. Older nodes [refuse](crate::ClientError::needs_upgrade) them.
 
 use std::time::Duration;
 
+use veil_crypto::identity::SessionId;
 use veil_directory::extension::Extended;
 use veil_types::ImageId;
 use veil_wire::client::{
     NEWS_TIMEOUT_MS, Reply, Unexpected,
     extension::{ExtensionRequest, unpack_value},
+    inventory::{InventoryRequest, Recoverable, Summary, Update, Updated},
     rendezvous::{CallBack, Poll, Recipient, RendezvousRequest, Signal},
 };
 
@@ -17,7 +19,7 @@ impl Client {
     #[doc(hidden)]
     pub fn await_signals(&self, poll: Poll) -> Call<'_, Vec<Signal>> {
         let signals = Call::new(self, move |terms| async move {
-            let asked = self.rendezvous(RendezvousRequest::AwaitSignals(poll), unpack_value::<Vec<Signal>>);
+            let asked = self.packed(RendezvousRequest::AwaitSignals(poll), unpack_value::<Vec<Signal>>);
             self.inner.unless_silent(asked.on(terms).into_future()).await
         });
         signals.timeout(Duration::from_millis(2 * NEWS_TIMEOUT_MS))
@@ -26,21 +28,45 @@ impl Client {
     /// See [`RendezvousRequest::CallBack`].
     #[doc(hidden)]
     pub fn call_back(&self, call: CallBack) -> Call<'_, bool> {
-        self.rendezvous(RendezvousRequest::CallBack(call), unpack_value)
+        self.packed(RendezvousRequest::CallBack(call), unpack_value)
     }
 
     /// See [`RendezvousRequest::Recipients`]. The flag is the same as for [`online`](Self::online).
     #[doc(hidden)]
     pub fn recipients(&self, images: Vec<ImageId>) -> Call<'_, (Vec<Vec<Recipient>>, bool)> {
-        self.rendezvous(RendezvousRequest::Recipients(images), unpack_value)
+        self.packed(RendezvousRequest::Recipients(images), unpack_value)
     }
 
-    fn rendezvous<T: 'static>(
+    /// See [`InventoryRequest::Update`].
+    #[doc(hidden)]
+    pub fn update_inventory(&self, update: Update) -> Call<'_, Updated> {
+        self.packed(InventoryRequest::Update(update), unpack_value)
+    }
+
+    /// See [`InventoryRequest::List`].
+    #[doc(hidden)]
+    pub fn inventories(&self) -> Call<'_, Vec<Summary>> {
+        self.packed(InventoryRequest::List, unpack_value)
+    }
+
+    /// See [`InventoryRequest::Intact`].
+    #[doc(hidden)]
+    pub fn intact_copies(&self, holder: SessionId, after: Option<ImageId>) -> Call<'_, Vec<ImageId>> {
+        self.packed(InventoryRequest::Intact(holder, after), unpack_value)
+    }
+
+    /// See [`InventoryRequest::Recoverable`].
+    #[doc(hidden)]
+    pub fn recoverable(&self, holder: SessionId, after: Option<ImageId>) -> Call<'_, Vec<Recoverable>> {
+        self.packed(InventoryRequest::Recoverable(holder, after), unpack_value)
+    }
+
+    fn packed<T: 'static>(
         &self,
-        request: RendezvousRequest,
+        request: impl Into<ExtensionRequest>,
         unpack: fn(&Reply) -> Result<T, Unexpected>,
     ) -> Call<'_, T> {
-        let request = Extended::Extension(ExtensionRequest::Rendezvous(Box::new(request)));
+        let request = Extended::Extension(request.into());
         Call::new(self, move |terms| async move { Ok(unpack(&self.send(request, terms.deadline).await?)?) })
     }
 }

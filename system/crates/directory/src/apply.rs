@@ -81,7 +81,7 @@ impl Directory {
         }
         // While the clock is being corrected, its wrong time must not end any more sessions.
         if !matches!(action.base(), Some(Action::SetClock(_))) {
-            self.clock_ms = now_ms;
+            self.advance_clock(now_ms);
             let forgotten = self.answers.forget_out_of_time(self.clock_ms);
             self.work.touch(forgotten);
             self.forget_ended_sessions();

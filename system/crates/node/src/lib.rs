@@ -9,6 +9,7 @@ mod environment;
 pub(crate) mod failure;
 pub(crate) mod forward;
 pub mod http;
+mod inventories;
 mod keys;
 mod limits;
 mod liveness;

@@ -7,6 +7,7 @@ mod cluster;
 mod earlier_clients;
 mod extension;
 pub(super) mod in_flight;
+mod inventory;
 mod keys;
 pub(super) mod loading;
 pub(super) mod newcomer;
@@ -44,6 +45,7 @@ use self::{
 use crate::{
     cluster_version::ClusterVersion,
     coordinator::{Coordinator, health::Health, primary::Primary},
+    inventories::Inventories,
     keys::SharedKeys,
     mailboxes::Mailboxes,
     metrics::Metrics,
@@ -65,6 +67,7 @@ pub(crate) struct ClientService {
     pub(crate) admission: Admission,
     pub(crate) presence: Mutex<Presence>,
     pub(crate) mailboxes: Mutex<Mailboxes>,
+    pub(crate) inventories: Mutex<Inventories>,
     pub(crate) pacing: Mutex<crate::limits::pacing::Pacing>,
     /// Held while a part of a restore is committed.
     pub(crate) restoring: tokio::sync::Mutex<()>,

@@ -18,7 +18,7 @@ use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
 use veil_peer::{Event, Locations};
 use veil_types::{ImageId, UserName};
-use veil_user::{LoggedIn, QueuedChange, Remaining, Submitted};
+use veil_user::{LoggedIn, QueuedChange, Remaining, Revocation, Submitted};
 
 use crate::{
     news::{News, PageEvent},
@@ -125,6 +125,25 @@ impl App {
         let sentence = done?;
         self.news.tell(PageEvent::Change);
         Ok(Json(json!({ "said": sentence })))
+    }
+
+    /// Like [`Self::change`]. If the cluster does not answer, the `revocation` is queued in place of the work.
+    pub async fn change_or_queue<F>(
+        &self,
+        revocation: Option<Revocation>,
+        work: impl FnOnce(LoggedIn) -> F + Send + 'static,
+    ) -> Result<Json<Value>, Problem>
+    where
+        F: Future<Output = Result<String, Problem>> + 'static,
+    {
+        self.change(async move |me| match (work(me.clone()).await, revocation) {
+            (Err(problem), Some(revocation)) if problem.is_unanswered() => {
+                me.queue().add_revocation(revocation)?;
+                Ok(text("frame.queued").to_owned())
+            }
+            (done, _) => done,
+        })
+        .await
     }
 
     /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made, and adds the

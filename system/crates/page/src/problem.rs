@@ -21,6 +21,11 @@ impl Problem {
         Self { status: StatusCode::UNPROCESSABLE_ENTITY, sentence: sentence.to_string() }
     }
 
+    /// Whether the cluster did not answer.
+    pub fn is_unanswered(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
+
     /// Something is wrong on this machine.
     pub fn broken(sentence: impl ToString) -> Self {
         Self { status: StatusCode::INTERNAL_SERVER_ERROR, sentence: sentence.to_string() }

@@ -12,8 +12,8 @@ use crate::{
     app::App,
     events,
     views::{
-        account, cards, changes, choice, cluster, contacts, entrance::behind_entrance, for_me, inbox,
-        keepers, mine, overview, people, seal, viewing,
+        account, cards, changes, choice, cluster, contacts, deleted, entrance::behind_entrance, for_me,
+        inbox, keepers, mine, overview, people, seal, viewing,
     },
 };
 
@@ -36,6 +36,8 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("move"), post(changes::move_to_album))
         .route(&at("withdraw"), post(changes::withdraw))
         .route(&at("delete"), post(changes::delete))
+        .route(&at("deleted"), get(deleted::show))
+        .route(&at("undelete"), post(deleted::undelete))
         .route(&at("thumbnail/{image}"), get(cards::thumbnail_file))
         .route(&at("cover/{image}"), get(cards::cover_file))
         .route(&at("for-me"), get(for_me::show))

@@ -61,6 +61,7 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
+    deleting::erase_deleted,
     reconcile::Returning,
     running::{Options, run_with},
     session::Route,

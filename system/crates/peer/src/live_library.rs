@@ -2,11 +2,22 @@
 
 mod looking;
 mod serve;
+pub mod verify;
 
-use std::{cmp::Reverse, collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+use std::{
+    cmp::Reverse,
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
-use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 use veil_crypto::{
     identity::PublicKey,
     seal::{SealError, SignedBlock},
@@ -17,7 +28,7 @@ use veil_user::{CopyError, SealedCopy, UserError};
 
 use crate::{
     PeerError,
-    library::{Index, Item, Library, Scan},
+    library::{Index, Item, Library, Scan, trash::Trash},
     own_key::OwnKey,
     transfer::HashCache,
 };
@@ -36,13 +47,18 @@ struct Inner {
     cluster: PublicKey,
     clock: UnixClock,
     library: Library,
-    /// Held while the files are checked, which may take long.
-    looking: Mutex<()>,
+    /// Held while the files are checked, which may take long. Those who wait for it take no thread.
+    looking: Arc<tokio::sync::Mutex<()>>,
     /// Held while the manifest of an own image is signed, which may take long.
     signing: Mutex<()>,
     /// The result of the last check. Never locked for long.
     scan: Mutex<Scan>,
     index: Mutex<Index>,
+    /// What the index lacks. Each write syncs the disk, so these are written together.
+    unsaved: Mutex<Vec<Item>>,
+    /// Images whose files are new, have changed or could not be served, and were not verified since.
+    unverified: Mutex<BTreeSet<ImageId>>,
+    trash: Mutex<Trash>,
     hashes: HashCache,
     /// Counts the changes of the library.
     changes: watch::Sender<u64>,
@@ -65,8 +81,11 @@ impl LiveLibrary {
                 key,
                 cluster,
                 clock,
+                trash: Mutex::new(Trash::of(&library)),
                 library,
-                looking: Mutex::default(),
+                unsaved: Mutex::default(),
+                unverified: Mutex::default(),
+                looking: Arc::default(),
                 signing: Mutex::default(),
                 scan: Mutex::new(Scan::of(index.items())),
                 index: Mutex::new(index),
@@ -87,15 +106,17 @@ impl LiveLibrary {
 
     /// Checks the files again, and wakes requests that wait for one of them.
     pub async fn look(&self) -> Result<(), PeerError> {
-        let inner = self.0.clone();
+        let (inner, looking) = (self.0.clone(), self.0.looking.clone().lock_owned().await);
         off_thread(move || {
-            let _looking = inner.looking.lock();
+            let _looking = looking;
             inner.library.check_present()?;
+            inner.save();
             // A copy, so that others need not wait while files are read. If an own image is signed meanwhile, that is lost,
             // and it is signed again when somebody wants it.
             let mut scan = inner.scan.lock().clone();
             let changes = inner.library.update(&mut scan)?;
             let new: Vec<Item> = changes.new.iter().filter_map(|path| scan.get_mut(path).cloned()).collect();
+            inner.unverified.lock().extend(new.iter().map(|item| item.image));
             *inner.scan.lock() = scan;
             if new.iter().any(|item| item.owner == inner.user) || !changes.gone.is_empty() {
                 inner.deliveries.notify_one();
@@ -107,6 +128,34 @@ impl LiveLibrary {
             Ok(())
         })
         .await?
+    }
+
+    /// Adds one new file, without a look at the others. It `is_verified` if it was just fetched.
+    pub async fn add(&self, path: PathBuf, is_verified: bool) -> Result<(), PeerError> {
+        let (inner, looking) = (self.0.clone(), self.0.looking.clone().lock_owned().await);
+        off_thread(move || {
+            let _looking = looking;
+            let Some(item) = inner.library.read_item(&path).map_err(UserError::from)? else { return Ok(()) };
+            if is_verified {
+                // The damaged file that it replaces, if there is one, is of no use any more.
+                drop(fs::remove_file(path.with_added_extension("damaged")));
+            } else {
+                inner.unverified.lock().insert(item.image);
+            }
+            if item.owner == inner.user {
+                inner.deliveries.notify_one();
+            }
+            inner.unsaved.lock().push(item.clone());
+            inner.scan.lock().insert(item);
+            inner.changes.send_modify(|count| *count += 1);
+            Ok(())
+        })
+        .await?
+    }
+
+    /// The deleted images that are still kept for their owners.
+    pub fn trash(&self) -> MutexGuard<'_, Trash> {
+        self.0.trash.lock()
     }
 
     /// Notified when images have come or gone.
@@ -130,15 +179,11 @@ impl LiveLibrary {
         &self.0.deliveries
     }
 
-    /// The size of the files of an owner whose images count, bytes.
-    pub fn bytes_of(&self, owner: &UserName, counts: impl Fn(ImageId) -> bool) -> u64 {
-        self.0
-            .scan
-            .lock()
-            .items()
-            .filter(|item| item.owner == *owner && counts(item.image))
-            .map(Item::bytes)
-            .sum()
+    /// The size of the files of an owner, without those of some images, bytes.
+    pub fn bytes_of(&self, owner: &UserName, without: impl Iterator<Item = ImageId>) -> u64 {
+        let scan = self.0.scan.lock();
+        let left_out = without.flat_map(|image| scan.copies(image)).filter(|item| item.owner == *owner);
+        scan.bytes_of(owner) - left_out.map(Item::bytes).sum::<u64>()
     }
 
     /// All images that are there.
@@ -213,9 +258,22 @@ fn replace_block(path: &Path, block: &SignedBlock) -> Result<(), CopyError> {
 }
 
 impl Inner {
+    fn save(&self) {
+        let items = std::mem::take(&mut *self.unsaved.lock());
+        if !items.is_empty() {
+            self.index.lock().write(&items, &[]);
+        }
+    }
+
     fn find(&self, image: ImageId) -> Option<Item> {
         self.copies(image).into_iter().next()
     }
+}
+
+/// When work on the whole library that has `begun` may be repeated. It then takes a fixed share of the time. After each new
+/// file, its cost would grow with the square of the library.
+pub fn rested(begun: Instant) -> Instant {
+    Instant::now() + (20 * begun.elapsed()).min(Duration::from_secs(10))
 }
 
 /// Does work that reads or writes files.

@@ -13,7 +13,7 @@ use std::{
 use futures_util::future::OptionFuture;
 use tokio::{
     sync::{mpsc, watch},
-    time::{MissedTickBehavior, interval, sleep},
+    time::{Instant, MissedTickBehavior, interval, sleep, sleep_until},
 };
 use veil_client::{Client, ClientError, Online};
 use veil_crypto::identity::PublicKey;
@@ -35,8 +35,8 @@ use crate::{
     Accept, Downloads, Event, KeepError, Kept, Library, OnEvent, PeerError,
     addresses::{self, listen, listen_at, own_addresses},
     lan::Lan,
-    library::lock,
-    live_library::LiveLibrary,
+    library::{lock, store::adopt_outputs},
+    live_library::{LiveLibrary, off_thread, rested},
     own_key::OwnKey,
     receiving::{
         arrivals::Arrivals,
@@ -137,6 +137,8 @@ pub async fn run_with(
     // Without a key, the peer could do nothing.
     key.read()?;
     let cluster = cluster_key(&me, library).await?;
+    let (user, into) = (me.clone(), library.clone());
+    off_thread(move || adopt_outputs(&user, &into)).await?;
     let live_library =
         LiveLibrary::open(library.clone(), me.user.clone(), key.clone(), cluster, system_clock()).await?;
     let watched = match settings.watch.clone() {
@@ -250,7 +252,7 @@ async fn run_session(
         address: own_address,
         obstacles: &knowing.obstacles,
         connected,
-        deliveries,
+        on_copies: [deliveries, &reconciler.copies_changed],
     };
     let mut online = None;
     let ended = tokio::select! {
@@ -346,10 +348,14 @@ async fn stay_online(
             _ = looks.tick() => {}
             () = online.ended() => return ClientError::Refused(Refusal::NoSession),
         }
-        if let Some(now) = now().await.filter(|now| *now != told) {
+        let Some(address) = address(&own_addresses(nodes).await) else { continue };
+        let begun = Instant::now();
+        let now = (address, offers());
+        if now != told {
             online.announce(now.0.clone(), now.1.clone());
             told = now;
         }
+        sleep_until(rested(begun)).await;
     }
 }
 

@@ -29,7 +29,8 @@ pub trait Route: Send + Sync {
     fn connect(&self) -> Option<Client>;
 }
 
-/// Keeps the session and the key current. Returns when the user has logged out on this device, or the cluster has moved.
+/// Keeps the session and the key current. Returns when the user has logged out on this device, or the cluster has moved
+/// or was rolled back.
 pub async fn keep(me: &LoggedIn, route: Option<&dyn Route>) {
     let outdated = async {
         while !matches!(me.home.session(&me.user), Ok(None)) && !route.is_some_and(Route::has_moved) {
@@ -38,7 +39,24 @@ pub async fn keep(me: &LoggedIn, route: Option<&dyn Route>) {
     };
     tokio::select! {
         () = outdated => {}
+        () = until_rolled_back(me) => {}
         never = keep_renewing(me.clone()) => match never {},
+    }
+}
+
+/// Takes a checkpoint soon after each change on this device, and from time to time.
+async fn until_rolled_back(me: &LoggedIn) {
+    loop {
+        let (changed, begun) = (me.journal().last_change(), Instant::now());
+        match me.check_history().await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(error) => veil_env::debug!("no checkpoint is taken: {}", with_causes(&error)),
+        }
+        sleep(POLL).await;
+        while me.journal().last_change() == changed && begun.elapsed() < RENEW {
+            sleep(POLL).await;
+        }
     }
 }
 

@@ -50,8 +50,8 @@ pub struct Signals<'a> {
     pub obstacles: &'a Obstacles,
     /// Leads to [`CalledBack`].
     pub connected: mpsc::Sender<(BoxedStream, String)>,
-    /// Notified when recipients report other obstacles.
-    pub deliveries: &'a Notify,
+    /// Notified when recipients report other obstacles or copies.
+    pub on_copies: [&'a Notify; 2],
 }
 
 impl Signals<'_> {
@@ -94,7 +94,7 @@ impl Signals<'_> {
     fn handle(&self, Signal { id, kind }: Signal, dialling: &mut JoinSet<()>) {
         while dialling.try_join_next().is_some() {}
         match kind {
-            SignalKind::ObstaclesChanged => self.deliveries.notify_one(),
+            SignalKind::ObstaclesChanged => self.on_copies.into_iter().for_each(Notify::notify_one),
             SignalKind::CallBack(_) if dialling.len() >= DIALLING => {}
             SignalKind::CallBack(addresses) => {
                 let network = self.network.clone();

@@ -2,6 +2,7 @@
 //!
 //! No views are granted again, because nobody knows how many were used. The user is told what to share again instead.
 
+mod intent;
 mod report;
 
 use std::{
@@ -11,7 +12,7 @@ use std::{
 
 use veil_client::ClientError;
 use veil_directory::{
-    Change, MAX_RECORDS, Refusal, Role,
+    Change, MAX_RECORDS, REQUEST_WINDOW_MS, Refusal, Withdraw,
     extension::{
         ExtensionCommand,
         album::{Grantee, MovePhotos, SetGrants, Share},
@@ -23,9 +24,12 @@ use veil_env::{moment, os_error::with_causes, system_clock};
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::NewImage;
 
-use self::report::Report;
+use self::{
+    intent::{Intent, widening},
+    report::Report,
+};
 use crate::{
-    Focus, LoggedIn, UserError, UserOrGroup,
+    Focus, LoggedIn, Sharing, UserError,
     journal::{Noted, State},
     split_title,
 };
@@ -34,89 +38,16 @@ use crate::{
 const RECEIPT: Duration = Duration::from_secs(5);
 /// How long a restore is mentioned to a device that may not have been there, milliseconds.
 const NEWS_MS: u64 = 30 * 24 * 3_600_000;
-const ADVICE: &str = "other changes since then are lost, including a new password or recovery code. Log in on your other \
-                      devices too, and check who can see your photos";
+const REGISTERED: &str = "registered again, and private until you share again";
+const ADVICE: &str = "other changes since then are lost, including a new password or recovery code. Newer photos that only \
+                      a keeper has return when both peers are online. Log in on your other devices too, and check who can see your photos";
 
-/// The outcome of a sequence of changes.
-#[derive(Default)]
-struct Intent {
-    /// The views that were set last; `None` for those that an image was sealed with.
-    views: BTreeMap<ImageId, BTreeMap<UserOrGroup, Option<u32>>>,
-    withdrawn: BTreeSet<ImageId>,
-    /// The album to which a photo was moved last.
-    albums: BTreeMap<ImageId, Option<String>>,
-    /// The last change of each other subject. `None` if that is not to be repeated.
-    others: BTreeMap<String, Option<Change>>,
-}
-
-impl Intent {
-    fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
-        self.views.entry(image).or_default().insert(whom, Some(views));
+/// Limits a list of keepers to the `current` one, from which another device may have removed more, and reports the rest.
+/// Returns whether it is shorter.
+fn narrows<T: PartialEq + ToString>(wanted: &mut Vec<T>, current: &[T], report: &mut Report) -> bool {
+    for lost in wanted.extract_if(.., |one| !current.contains(one)) {
+        report.add("no longer your keepers, until you add them again", &lost.to_string());
     }
-
-    fn add(&mut self, change: Noted) {
-        match change {
-            Noted::Base(change) => self.add_base(*change),
-            Noted::Extension(ExtensionCommand::SetGrants(set)) => {
-                if let Some(answer) = set.answer {
-                    self.add_base(answer.into());
-                }
-                for Share { grantee, views, images } in set.shares {
-                    images
-                        .into_iter()
-                        .for_each(|image| self.set(image, UserOrGroup::of(grantee.clone()), views));
-                }
-            }
-            Noted::Extension(ExtensionCommand::MovePhotos(moved)) => {
-                self.albums.extend(moved.images.iter().map(|image| (*image, moved.album.clone())));
-            }
-            Noted::Extension(_) => {}
-            Noted::Sealed(image, viewers) => {
-                for viewer in viewers {
-                    self.views.entry(image).or_default().entry(UserOrGroup::of(viewer)).or_default();
-                }
-            }
-        }
-    }
-
-    fn add_base(&mut self, change: Change) {
-        let removal = |user, group| format!("removal of {user} from group {group}");
-        let (subject, is_repeated) = match &change {
-            Change::SetGrant(set) => {
-                return self.set(set.image, UserOrGroup::User(set.viewer.clone()), set.views);
-            }
-            Change::SetGroupGrant(set) => {
-                return self.set(set.image, UserOrGroup::Group(set.group.clone()), set.views);
-            }
-            Change::AnswerRequest(answer) if let Some(views) = answer.views => {
-                return self.set(answer.image, UserOrGroup::User(answer.user.clone()), views);
-            }
-            Change::Withdraw(withdraw) => return self.withdrawn.extend([withdraw.image]),
-            Change::RemoveMember(remove) => (removal(&remove.member, &remove.group), true),
-            Change::AnswerJoin(answer) if answer.accept => (removal(&answer.user, &answer.group), false),
-            // These sort last, after the changes that take an admin.
-            Change::LeaveGroup(leave) => (format!("your leaving group {}", leave.group), true),
-            Change::AskToJoin(ask) => (format!("your leaving group {}", ask.group), false),
-            Change::SetRole(set) => (
-                format!("revocation of the admin role of {} in group {}", set.member, set.group),
-                set.role == Role::Member,
-            ),
-            Change::Block(block) => (format!("block of {}", block.blocked), true),
-            Change::Unblock(unblock) => (format!("block of {}", unblock.blocked), false),
-            Change::SetKeepers(_) => ("removal of keepers".to_owned(), true),
-            Change::SetKeeperGroups(_) => ("removal of keeper groups".to_owned(), true),
-            Change::RevokeInvitation(revoke) => {
-                (format!("revocation of invitation {}", revoke.invitation), true)
-            }
-            _ => return,
-        };
-        self.others.insert(subject, is_repeated.then_some(change));
-    }
-}
-
-/// Limits a list to the `current` one, from which another device may have removed more. Returns whether it is shorter.
-fn narrows<T: PartialEq>(wanted: &mut Vec<T>, current: &[T]) -> bool {
-    wanted.retain(|one| current.contains(one));
     wanted.len() < current.len()
 }
 
@@ -145,7 +76,7 @@ impl LoggedIn {
         let mut lines = before.untold.clone();
         if let Some(last) = state.restores.last() {
             let mut report = Report::default();
-            let refused = self.replay(&new, &before.refused, &mut report).await;
+            let refused = self.replay(&state.restores, &new, &before.refused, &mut report).await;
             lines.extend(report.lines());
             state.refused = match refused {
                 Ok(refused) => refused,
@@ -177,6 +108,7 @@ impl LoggedIn {
     /// Replays the journal for the `new` restores. Returns the images that the cluster refuses to register.
     async fn replay(
         &self,
+        all: &BTreeSet<Restored>,
         new: &[Restored],
         refused: &BTreeSet<ImageId>,
         report: &mut Report,
@@ -191,26 +123,28 @@ impl LoggedIn {
             if has_begun
                 || matches!(&entry.change, Noted::Base(change) if matches!(**change, Change::Withdraw(_)))
             {
-                intent.add(entry.change);
+                intent.add(entry);
+            } else if let Noted::Extension(ExtensionCommand::Undelete(undelete)) = entry.change {
+                intent.withdrawn.remove(&undelete.receipt.image);
             }
         }
         let own = self.own_titles().await?;
-        for (&image, title) in own.iter().filter(|(image, _)| intent.withdrawn.contains(image)) {
-            self.withdraw_all(&[image]).await?;
-            report.add_photo("deleted again", title);
-        }
+        self.repeat_deletions(&intent, &own, all, report).await?;
         let is_missing = |image: ImageId| {
             (is_lost(RequestId(image.0).unix_ms()) || refused.contains(&image))
                 && !own.contains_key(&image)
-                && !intent.withdrawn.contains(&image)
+                && !intent.withdrawn.contains_key(&image)
+                && !intent.undeleted.contains_key(&image)
         };
         let refused = self.reregister(is_missing, refused, report).await?;
         if has_begun {
             let own = self.own_titles().await?;
+            intent.views.retain(|image, _| own.contains_key(image));
             // Before the moves, so that former viewers learn no new title.
             let revoked = self.repeat_views(&intent, report).await?;
             self.repeat_moves(&intent, &own, report).await?;
             self.repeat_others(&intent, report).await?;
+            self.report_names(&intent, &own, report).await?;
             let remaining = self.remaining(&revoked, Focus::default()).await.to_string();
             if !remaining.is_empty() {
                 report.add("who can open those that were taken back", &remaining);
@@ -219,8 +153,114 @@ impl LoggedIn {
         Ok(refused)
     }
 
+    /// An image that was deleted and brought back goes through both again, which ends its earlier grants.
+    async fn repeat_deletions(
+        &self,
+        intent: &Intent,
+        own: &BTreeMap<ImageId, String>,
+        restores: &BTreeSet<Restored>,
+        report: &mut Report,
+    ) -> Result<(), UserError> {
+        let listed = Vec::from_iter(intent.withdrawn.keys().copied().filter(|image| own.contains_key(image)));
+        for Sharing { details, .. } in self.sharing(&listed).await? {
+            let deleted_ms = intent.withdrawn[&details.image];
+            // The revision tells when it was undeleted. Where no restore is near, this device's clock may be ahead.
+            let slack_ms =
+                if restores.iter().any(|one| one.may_have_lost(deleted_ms)) { 0 } else { REQUEST_WINDOW_MS };
+            if details.revision + slack_ms < deleted_ms {
+                let withdraw = Withdraw { owner: self.user.clone(), image: details.image };
+                if let Some(undelete) = intent.undeleted.get(&details.image) {
+                    // If the cluster cannot open its record, a deletion would be final.
+                    let tried =
+                        refusal_of(self.client.execute(undelete.clone()).timeout(self.timeout).await)?;
+                    if !matches!(tried, Some(Refusal::RequestReused { .. })) {
+                        self.take_back(&[details.image], None).await?;
+                        report.add_photo("taken back from everybody again", &details.title);
+                        continue;
+                    }
+                    // In the journal, this must not follow the undeletion.
+                    refusal_of(self.client.withdraw(withdraw).timeout(self.timeout).await)?;
+                } else {
+                    self.withdraw_all(&[details.image]).await?;
+                }
+                report.add_photo("deleted again", &details.title);
+            }
+        }
+        for undelete in intent.undeleted.values() {
+            let heading = match refusal_of(self.client.execute(undelete.clone()).timeout(self.timeout).await)?
+            {
+                None => REGISTERED.to_owned(),
+                Some(Refusal::RequestReused { .. }) => continue,
+                Some(refusal) => format!("could not be undeleted again ({refusal})"),
+            };
+            report.add_photo(heading, &undelete.receipt.title);
+        }
+        Ok(())
+    }
+
+    /// Names are not given again, because viewers whose revocation another device has yet to repeat would learn them.
+    async fn report_names(
+        &self,
+        intent: &Intent,
+        own: &BTreeMap<ImageId, String>,
+        report: &mut Report,
+    ) -> Result<(), UserError> {
+        for Sharing { details, .. } in self.sharing(&Vec::from_iter(intent.described.keys().copied())).await?
+        {
+            if intent.described[&details.image]
+                != (split_title(&details.title).1.to_owned(), details.description)
+            {
+                report.add_photo("lost the name or description that you gave", &details.title);
+            }
+        }
+        let albums = BTreeSet::from_iter(own.values().filter_map(|title| split_title(title).0));
+        for name in intent.renamed.values().filter(|name| !albums.contains(name.as_str())) {
+            report.add("new names of albums that are lost", name);
+        }
+        Ok(())
+    }
+
+    /// Registers the images again that a restore has lost, that only keepers know of, and that were not deleted. Returns
+    /// lines that the user must be shown.
+    #[doc(hidden)]
+    pub async fn recover_from_keepers(&self) -> Result<Vec<String>, UserError> {
+        let restores = match self.client.query(Restores).timeout(self.timeout).await {
+            Err(error) if error.needs_upgrade() => Vec::new(),
+            restores => restores?,
+        };
+        let kept = if restores.is_empty() { Vec::new() } else { self.kept_copies().await? };
+        let (journal, mut report) = (self.journal(), Report::default());
+        for copy in kept {
+            let receipt = copy.undelete.receipt;
+            let is_lost = restores.iter().any(|one| one.may_have_lost(RequestId(receipt.image.0).unix_ms()));
+            if !is_lost || copy.until_ms.is_some() || journal.knows(receipt.image) {
+                continue;
+            }
+            let command = Reregister { owner: self.user.clone(), receipt: receipt.clone() };
+            let heading = match refusal_of(self.client.execute(command).timeout(self.timeout).await)? {
+                Some(Refusal::RequestReused { .. }) => continue,
+                Some(refusal) => format!("could not be registered again ({refusal}), so tell the operator"),
+                None => {
+                    journal.store_receipt(&receipt)?;
+                    let hint = if copy.is_keeper { "" } else { ", whom you have to add as a keeper again" };
+                    format!("found with {}{hint}, {REGISTERED}", copy.keeper)
+                }
+            };
+            report.add_photo(heading, &receipt.title);
+        }
+        Ok(report.lines().collect())
+    }
+
     async fn own_titles(&self) -> Result<BTreeMap<ImageId, String>, ClientError> {
         Ok(self.own_images().await?.into_iter().map(|line| (line.image, line.title)).collect())
+    }
+
+    /// Records again whom an undeleted image was taken back from, so that sealing its folder again does not share it.
+    pub(crate) async fn repeat_revocations(&self, image: ImageId) -> Result<(), UserError> {
+        let mut intent = Intent::default();
+        self.journal().changes()?.into_iter().for_each(|entry| intent.add(entry));
+        intent.views.retain(|other, _| *other == image);
+        self.repeat_views(&intent, &mut Report::default()).await.map(drop)
     }
 
     /// Returns the images that were taken back from somebody.
@@ -302,15 +342,20 @@ impl LoggedIn {
 
     async fn repeat_others(&self, intent: &Intent, report: &mut Report) -> Result<(), UserError> {
         for (subject, change) in &intent.others {
-            let Some(mut change) = change.clone() else { continue };
-            let user = self.user.clone();
+            if let Some(what) = widening(change) {
+                report.add("may be lost, and is not repeated", &what);
+                continue;
+            }
+            let (mut change, user) = (change.clone(), self.user.clone());
             let is_needed = match &mut change {
                 Change::SetKeepers(set) => {
-                    narrows(&mut set.keepers, &self.client.keepers(user).timeout(self.timeout).await?)
+                    narrows(&mut set.keepers, &self.client.keepers(user).timeout(self.timeout).await?, report)
                 }
-                Change::SetKeeperGroups(set) => {
-                    narrows(&mut set.groups, &self.client.keeper_groups(user).timeout(self.timeout).await?)
-                }
+                Change::SetKeeperGroups(set) => narrows(
+                    &mut set.groups,
+                    &self.client.keeper_groups(user).timeout(self.timeout).await?,
+                    report,
+                ),
                 _ => true,
             };
             if !is_needed {
@@ -341,7 +386,7 @@ impl LoggedIn {
             match refusal_of(self.client.execute(command).timeout(self.timeout).await)? {
                 // Another device may have been quicker.
                 None | Some(Refusal::RequestReused { .. }) => {
-                    report.add_photo("registered again, and private until you share again", &name);
+                    report.add_photo(REGISTERED, &name);
                 }
                 Some(refusal) => {
                     refused.insert(image);
@@ -398,6 +443,8 @@ impl LoggedIn {
         let gone = receipts.keys().filter(|image| !own.contains_key(image) && !state.refused.contains(image));
         let gone: Vec<ImageId> = gone.copied().collect();
         if !gone.is_empty() {
+            // After a rollback, this ends the session, and the next request fails.
+            self.check_history().await?;
             match self.client.query(Restores).timeout(self.timeout).await {
                 Ok(_) => gone.into_iter().try_for_each(|image| journal.forget_receipt(image))?,
                 // The cluster that issued them was newer, so this one was restored, and could not record it.

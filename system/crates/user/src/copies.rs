@@ -1,6 +1,6 @@
 //! Which of a user's images were seen at their keepers and other devices.
 //!
-//! The leader only knows what peers offer while they are online, so this device remembers its last sighting of each.
+//! The leader only knows what peers hold while they are online, so this device remembers its last sighting of each.
 //! Viewers do not count: they may delete a file, and no longer serve it once their views are gone.
 
 use std::{
@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use veil_client::ClientError;
 use veil_env::{FileError, files::secret, system_clock};
 use veil_types::{ImageId, UserName};
-use veil_wire::client::{MAX_OFFERS, rendezvous::CopyState};
+use veil_wire::client::{MAX_OFFERS, inventory::Summary, rendezvous::CopyState};
 
-use crate::{LoggedIn, UserError, UserOrGroup};
+use crate::{LoggedIn, UserError, UserOrGroup, lists::all};
 
 /// How many keepers are looked for. Groups can be large.
 const MAX_LOCATED: usize = 32;
@@ -31,6 +31,9 @@ pub struct Sighting {
     pub images: BTreeSet<ImageId>,
     /// Whether it has more images than it can announce, so that older ones cannot be confirmed.
     pub is_partial: bool,
+    /// The versions of the inventories that it comes from. Without any, it comes from what a peer announces.
+    #[serde(default)]
+    inventories: Vec<u128>,
 }
 
 impl Sighting {
@@ -40,7 +43,12 @@ impl Sighting {
             let oldest = images.first().copied().unwrap_or(ImageId(u128::MAX));
             images.extend(before.images.range(..oldest));
         }
-        Self { at_ms: now_ms - now_ms % PRECISION_MS, images, is_partial }
+        Self { at_ms: now_ms - now_ms % PRECISION_MS, images, is_partial, inventories: Vec::new() }
+    }
+
+    /// Whether the holder has verified the files. Earlier releases do not.
+    pub fn is_verified(&self) -> bool {
+        !self.inventories.is_empty()
     }
 }
 
@@ -71,8 +79,9 @@ impl LoggedIn {
     #[doc(hidden)]
     pub async fn look_for_copies(&self) -> Result<Copies, ClientError> {
         let before = self.known_copies();
-        let copies =
-            Copies { keepers: self.at_keepers(&before).await?, devices: self.at_devices(&before).await? };
+        let inventories = self.inventories().await?;
+        let keepers = self.at_keepers(&before, &inventories).await?;
+        let copies = Copies { keepers, devices: self.at_devices(&before, &inventories).await? };
         if copies != before
             && let Err(error) = self.store_copies(&copies)
         {
@@ -88,7 +97,45 @@ impl LoggedIn {
         Ok(secret::replace(&folder.join("copies"), &text, secret::PRIVATE)?)
     }
 
-    async fn at_keepers(&self, before: &Copies) -> Result<BTreeMap<UserName, Sighting>, ClientError> {
+    pub(crate) async fn inventories(&self) -> Result<Vec<Summary>, ClientError> {
+        match self.client.inventories().timeout(self.timeout).await {
+            Err(error) if error.needs_upgrade() => Ok(Vec::new()),
+            all => all,
+        }
+    }
+
+    /// The sighting from the inventories of one holder's peers. While there is no whole one, the `last` stays if it is verified.
+    async fn verified(
+        &self,
+        theirs: Vec<&Summary>,
+        last: Option<&Sighting>,
+    ) -> Result<Option<Sighting>, ClientError> {
+        let last = last.filter(|last| last.is_verified());
+        let versions: Option<Vec<u128>> = theirs.iter().map(|one| one.version).collect();
+        let Some(inventories) = versions.filter(|all| !all.is_empty()) else { return Ok(last.cloned()) };
+        let mut seen =
+            Sighting { inventories, ..Sighting::after(None, BTreeSet::new(), false, system_clock()()) };
+        if let Some(last) = last.filter(|last| last.inventories == seen.inventories) {
+            return Ok(Some(Sighting { at_ms: seen.at_ms, ..last.clone() }));
+        }
+        for one in &theirs {
+            let page = async |after: Option<&ImageId>| {
+                self.client.intact_copies(one.session, after.copied()).timeout(self.timeout).await
+            };
+            seen.images.extend(all(page).await?);
+        }
+        // A new leader would have answered that there are no more.
+        let now = self.inventories().await?;
+        let is_whole =
+            |one: &&Summary| now.iter().any(|now| now.session == one.session && now.version.is_some());
+        Ok(if theirs.iter().all(is_whole) { Some(seen) } else { last.cloned() })
+    }
+
+    async fn at_keepers(
+        &self,
+        before: &Copies,
+        inventories: &[Summary],
+    ) -> Result<BTreeMap<UserName, Sighting>, ClientError> {
         let mut keepers = Vec::new();
         for keeper in self.keepers().await? {
             match keeper {
@@ -99,13 +146,25 @@ impl LoggedIn {
             }
         }
         keepers.retain(|keeper| *keeper != self.user);
+        keepers.sort_by_key(|keeper| inventories.iter().all(|one| one.user != *keeper));
         keepers.truncate(MAX_LOCATED);
         let mut found = BTreeMap::new();
         for keeper in keepers {
             let (peers, _) = self.client.locate(keeper.clone()).timeout(self.timeout).await?;
             let last = before.keepers.get(&keeper);
-            if peers.is_empty() {
-                found.extend(last.map(|last| (keeper, last.clone())));
+            let online =
+                inventories.iter().filter(|one| peers.iter().any(|peer| peer.session == one.session));
+            let (online, now_ms) = (Vec::from_iter(online), system_clock()());
+            // It may have lost its disk, and not have agreed to keep again.
+            let has_stopped = |last: &Sighting| {
+                online.is_empty()
+                    && (now_ms.abs_diff(last.at_ms) > 2 * PRECISION_MS
+                        || peers.iter().all(|peer| peer.offers.is_empty()))
+            };
+            let current = last.filter(|last| !has_stopped(last));
+            let verified = self.verified(online, current).await?;
+            if verified.is_some() || peers.is_empty() {
+                found.extend(verified.or_else(|| last.cloned()).map(|seen| (keeper, seen)));
                 continue;
             }
             let offers: BTreeSet<_> = peers.into_iter().flat_map(|peer| peer.offers).collect();
@@ -123,22 +182,31 @@ impl LoggedIn {
         page.iter().flatten().any(|one| one.user == *keeper && one.state == CopyState::Unknown)
     }
 
-    async fn at_devices(&self, before: &Copies) -> Result<BTreeMap<String, Sighting>, ClientError> {
+    async fn at_devices(
+        &self,
+        before: &Copies,
+        inventories: &[Summary],
+    ) -> Result<BTreeMap<String, Sighting>, ClientError> {
         let devices = self.devices().await?;
         if devices.others().next().is_none() {
             return Ok(BTreeMap::new());
         }
         let (peers, _) = self.client.locate(self.user.clone()).timeout(self.timeout).await?;
-        let found = devices.others().filter_map(|device| {
+        let mut found = BTreeMap::new();
+        for device in devices.others() {
             let id = device.id.to_string();
             let last = before.devices.get(&id);
-            let online = peers.iter().find(|peer| device.sessions.contains(&peer.session)).map(|peer| {
+            let peer = peers.iter().find(|peer| device.sessions.contains(&peer.session));
+            let online =
+                inventories.iter().filter(|one| peer.is_some_and(|peer| peer.session == one.session));
+            let announced = peer.map(|peer| {
                 let offers = peer.offers.iter().copied().collect();
                 Sighting::after(last, offers, peer.offers.len() >= MAX_OFFERS, system_clock()())
             });
-            online.or_else(|| last.cloned()).map(|seen| (id, seen))
-        });
-        Ok(found.collect())
+            let seen = self.verified(online.collect(), last).await?.or(announced);
+            found.extend(seen.or_else(|| last.cloned()).map(|seen| (id, seen)));
+        }
+        Ok(found)
     }
 }
 

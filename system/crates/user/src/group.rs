@@ -40,7 +40,7 @@ impl LoggedIn {
 }
 
 /// A user, or all members of a group.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum UserOrGroup {
     /// Written as the name alone.
     User(UserName),

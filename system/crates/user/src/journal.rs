@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `changes`, `changes.old` | a line of JSON for each change of access |
 //! | `receipts/ID` | the [`Receipt`] of an own image; empty once it is withdrawn |
+//! | `checkpoint` | the latest [`Checkpoint`] of the directory that this device has seen |
 //! | `state` | the restores that were dealt with |
 
 use std::{
@@ -12,12 +13,15 @@ use std::{
     io::{self, ErrorKind, Write as _},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use serde::{Deserialize, Serialize};
 use veil_directory::{
     Change, Withdraw,
-    extension::{Extended, ExtensionCommand, album::Grantee, dump::Restored, receipt::Receipt},
+    extension::{
+        Extended, ExtensionCommand, album::Grantee, dump::Restored, receipt::Receipt, rollback::Checkpoint,
+    },
 };
 use veil_env::{
     FileError,
@@ -77,8 +81,35 @@ pub struct Journal {
 
 impl Journal {
     pub(crate) fn of(home: &Home, user: &UserName, session: &StoredSession) -> Self {
-        let folder = home.folder().join("journal").join(user.as_str());
-        Self { folder, session: session.token.id().to_string() }
+        Self { session: session.token.id().to_string(), ..Self::without_session(home, user) }
+    }
+
+    pub(crate) fn without_session(home: &Home, user: &UserName) -> Self {
+        Self { folder: home.folder().join("journal").join(user.as_str()), session: String::new() }
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.folder.exists()
+    }
+
+    /// When a change or a receipt was last added.
+    pub fn last_change(&self) -> Option<SystemTime> {
+        let changed = |name| fs::metadata(self.folder.join(name)).ok()?.modified().ok();
+        changed("changes").max(changed("receipts"))
+    }
+
+    pub(crate) fn checkpoint(&self) -> Result<Option<Checkpoint>, FileError> {
+        Ok(serde_json::from_slice(&read(&self.folder.join("checkpoint"))?).ok())
+    }
+
+    pub(crate) fn store_checkpoint(&self, checkpoint: &Checkpoint) -> Result<(), FileError> {
+        // The account may have been deleted meanwhile.
+        if self.exists() { write(&self.folder.join("checkpoint"), checkpoint) } else { Ok(()) }
+    }
+
+    /// Whether this device has had a receipt for an image, or has deleted it.
+    pub(crate) fn knows(&self, image: ImageId) -> bool {
+        self.receipt(image).exists()
     }
 
     /// Whether the cluster may have been restored since it was last asked, and there is something to repeat.
@@ -99,6 +130,7 @@ impl Journal {
                     | Change::LeaveGroup(_)
                     | Change::RemoveMember(_)
                     | Change::SetRole(_)
+                    | Change::Describe(_)
                     | Change::Block(_)
                     | Change::Unblock(_)
                     | Change::SetKeepers(_)
@@ -108,7 +140,10 @@ impl Journal {
             }) => Noted::Base(Box::new(change.clone())),
             Extended::Extension(ExtensionRequest::Execute(
                 _,
-                command @ (ExtensionCommand::SetGrants(_) | ExtensionCommand::MovePhotos(_)),
+                command @ (ExtensionCommand::SetGrants(_)
+                | ExtensionCommand::MovePhotos(_)
+                | ExtensionCommand::RenameAlbum(_)
+                | ExtensionCommand::Undelete(_)),
             )) => Noted::Extension(command.clone()),
             _ => return,
         };
@@ -193,7 +228,8 @@ impl Journal {
         fs::metadata(self.receipt(image)).is_ok_and(|receipt| receipt.len() == 0 || has_survived)
     }
 
-    pub(crate) fn receipts(&self) -> Result<BTreeMap<ImageId, Receipt>, FileError> {
+    /// The receipts of the images that this device takes for the user's own.
+    pub fn receipts(&self) -> Result<BTreeMap<ImageId, Receipt>, FileError> {
         let folder = self.folder.join("receipts");
         let files = fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
         let mut receipts = BTreeMap::new();

@@ -30,9 +30,11 @@ mod progress;
 mod queue;
 mod renewals;
 mod requests;
+mod rollback;
 mod seal;
 #[doc(hidden)]
 pub mod sealed_copy;
+mod undelete;
 mod view;
 
 #[doc(hidden)]
@@ -83,5 +85,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     album::access::{Access, Focus, Remaining},
+    queue::revocation::{QueuedRevocation, Revocation},
     seal::history::PhotoHistory,
+    undelete::KeptCopy,
 };

@@ -106,7 +106,7 @@ impl LoggedIn {
 }
 
 /// Reads a whole list. `page` gets the last item so far, and returns those after it.
-async fn all<T>(
+pub(crate) async fn all<T>(
     mut page: impl AsyncFnMut(Option<&T>) -> Result<Vec<T>, ClientError>,
 ) -> Result<Vec<T>, ClientError> {
     let mut items: Vec<T> = Vec::new();

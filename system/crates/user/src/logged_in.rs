@@ -80,6 +80,12 @@ impl Device {
     /// # Errors
     /// If the cluster refuses or does not answer, or the file cannot be written.
     pub async fn log_in(&self, user: &UserName, credential: &Credential) -> Result<PathBuf, UserError> {
+        // First, because recording a rollback ends all sessions.
+        if let Err(UserError::Client(error)) = self.check_history(user).await
+            && error.is_unanswered()
+        {
+            return Err(error.into());
+        }
         let session = self.start_session(user, credential).await?;
         self.end_abandoned(user, &session).await?;
         self.home.store_session(user, &session)

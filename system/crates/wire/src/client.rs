@@ -5,6 +5,8 @@ mod error;
 #[doc(hidden)]
 pub mod extension;
 #[doc(hidden)]
+pub mod inventory;
+#[doc(hidden)]
 pub mod rendezvous;
 mod reply;
 mod seen;

@@ -12,7 +12,7 @@ use veil_peer::{FindError, Named, find};
 use veil_types::{ImageId, UserName, one_line, text::best_matches};
 use veil_user::{LoggedIn, Photo, PhotoError, split_title};
 
-use super::file::LOCK_TIMEOUT;
+use super::{file::LOCK_TIMEOUT, session::is_unanswered};
 use crate::cli::{
     read_sealed,
     terminal::{escape::shown, output::STANDARD},
@@ -21,13 +21,42 @@ use crate::cli::{
 /// The image with this id, in this sealed file, or with this title. If several have the title, those of `owner` count
 /// first.
 pub(crate) async fn image_of(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Result<ImageId> {
-    Ok(identify(me, named, owner).await?.image)
+    let found = identify(me, named, owner).await.map(|found| found.image);
+    if *owner != me.user {
+        return found;
+    }
+    let found = found.or_else(|error| by_receipt(me, named, error, |title| title));
+    found.or_else(|error| by_receipt(me, named, error, |title| split_title(title).1))
+}
+
+/// While the cluster does not answer, the only own image for which this `part` of its receipt's title matches.
+fn by_receipt(
+    me: &LoggedIn,
+    named: &OsStr,
+    error: anyhow::Error,
+    part: fn(&str) -> &str,
+) -> anyhow::Result<ImageId> {
+    let receipts = if is_unanswered(&error) && !named.is_empty() {
+        me.journal().receipts()?
+    } else {
+        return Err(error);
+    };
+    match &best_matches(&named.to_string_lossy(), receipts.into_values().collect::<Vec<_>>(), |one| {
+        part(&one.title)
+    })[..]
+    {
+        [only] => Ok(only.image),
+        _ => Err(error),
+    }
 }
 
 /// The same for a command that cannot be undone. The title must have the album, because names repeat in albums, and a
 /// repeated command would take the next one.
 pub(crate) async fn exact_image_of(me: &LoggedIn, named: &OsStr) -> anyhow::Result<ImageId> {
-    let Named { image, title } = identify(me, named, &me.user).await?;
+    let Named { image, title } = match identify(me, named, &me.user).await {
+        Ok(found) => found,
+        Err(error) => return by_receipt(me, named, error, |title| title),
+    };
     if title.is_empty() {
         return Ok(image);
     }

@@ -1,8 +1,9 @@
 //! The options of commands that act for a user: the home folder and the session.
 
 use std::{
+    cell::Cell,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use anyhow::Context;
@@ -12,7 +13,7 @@ use veil_client::ClientError;
 use veil_directory::Refusal;
 use veil_env::os_error::with_causes;
 use veil_types::UserName;
-use veil_user::{Home, LoggedIn, UserError};
+use veil_user::{Home, LoggedIn, Relogin, UserError};
 
 use crate::cli::{
     ClusterArgs, complain,
@@ -22,6 +23,8 @@ use crate::cli::{
 
 /// How long a command tries to send what was queued before it does its own work.
 const DELIVERY: Duration = Duration::from_secs(2);
+/// How long one that has changed nothing waits for a checkpoint. It may have done without the cluster.
+const CHECKPOINT: Duration = Duration::from_millis(100);
 
 /// Options of all commands that act for a user who is logged in.
 #[derive(Debug, Args)]
@@ -40,7 +43,7 @@ impl UserArgs {
         if me.journal().is_check_due() && !me.is_cluster_away().await {
             catch_up(&me).await;
         }
-        if me.queue().waiting().is_ok_and(|waiting| waiting.is_empty()) {
+        if me.queue().is_empty().unwrap_or(false) {
             return Ok(me);
         }
         let left = me.short_deadline(DELIVERY).await.saturating_duration_since(Instant::now());
@@ -48,13 +51,54 @@ impl UserArgs {
             Ok(()) | Err(UserError::Client(_) | UserError::Delivering { .. }) => {}
             Err(error) => complain(with_causes(&error)),
         }
-        Ok(me)
+        // A queued lock-out replaces the session.
+        match me.home.session(&me.user)? {
+            Some(stored) if stored.token != me.session.token => self.session().await,
+            _ => Ok(me),
+        }
     }
 
     /// The user's session on this device, without sending anything.
     pub(crate) async fn session(&self) -> anyhow::Result<LoggedIn> {
-        Ok(self.cluster.device()?.logged_in(self.user.clone()).await?)
+        let me = self.cluster.device()?.logged_in(self.user.clone()).await?;
+        let _ = ACTING.try_with(|acting| acting.set(Some((me.clone(), me.journal().last_change()))));
+        Ok(me)
     }
+}
+
+tokio::task_local! {
+    /// The user for whom the command acts, and the last change in their journal before it.
+    static ACTING: Cell<Option<(LoggedIn, Option<SystemTime>)>>;
+}
+
+/// Runs a command. If that has acted for a user, it then takes a checkpoint, and repeats what a rollback has lost.
+pub(crate) async fn with_checkpoint<T>(
+    command: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    let (done, acting) =
+        ACTING.scope(Cell::default(), async { (command.await, ACTING.with(Cell::take)) }).await;
+    let Some((me, before)) = acting else { return done };
+    let has_changed = me.journal().last_change() != before;
+    if has_changed || (before.is_some() && done.is_ok()) {
+        let limit = if has_changed { DELIVERY } else { CHECKPOINT };
+        let timeout = me.short_deadline(limit).await.saturating_duration_since(Instant::now());
+        if matches!(LoggedIn { timeout, ..me.clone() }.check_history().await, Ok(true)) {
+            match Box::pin(me.relogin(Relogin::IfLost)).await {
+                Ok(me) => Box::pin(catch_up(&me)).await,
+                Err(_) => {
+                    complain(
+                        "the cluster has lost changes of yours: log in again, so that they are repeated",
+                    );
+                }
+            }
+        }
+    }
+    done
+}
+
+/// Whether something has failed because the cluster did not answer.
+pub(crate) fn is_unanswered(error: &anyhow::Error) -> bool {
+    error.chain().filter_map(|cause| cause.downcast_ref()).any(ClientError::is_unanswered)
 }
 
 /// Repeats what the cluster has lost in a restore, and tells the user. If that fails, the next command tries again.

@@ -19,7 +19,7 @@ use veil_env::{
 use veil_types::Member;
 use veil_wire::tls::Tls;
 
-use crate::cli::{Form, Stream, block_on, say, terminal::escape::shown};
+use crate::cli::{Form, Stream, block_on, complain, say, terminal::escape::shown};
 
 /// Options of `veil cluster recover`.
 #[derive(Debug, Args)]
@@ -62,7 +62,15 @@ pub(super) fn recover(RecoverArgs { config, yes, json }: &RecoverArgs) -> anyhow
     anyhow::ensure!(*yes, "nothing was changed: use --yes to make node {} the only member", config.id);
     folder.claim(config.id).with_context(name)?;
     let fresh = DiskId::new(system_clock()(), Entropy::from_system().bits());
-    survivor.recover(fresh).with_context(name)?;
+    complain(match survivor.recover_as_restore(fresh, system_clock()()).with_context(name)? {
+        true => {
+            "all sessions end, as after a restore. Ask users without a running peer to log in soon: their devices then \
+                 repeat the revocations that were lost"
+        }
+        false => {
+            "this cluster's version cannot record the loss. Ask all users to check who can see their photos"
+        }
+    });
     let SurvivorContents { last, term, committed, at_ms, users, images } = contents;
     let report = json!({
         "id": config.id, "last": last, "term": term, "committed": committed, "at_ms": at_ms,

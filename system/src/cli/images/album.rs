@@ -12,13 +12,16 @@ use veil_types::{
     text::{best_matches, folded},
 };
 use veil_user::{
-    Album, AlbumName, Approval, Focus, LoggedIn, QueuedChange, Remaining, UserOrGroup, overview, split_note,
+    Album, AlbumName, Approval, Focus, LoggedIn, QueuedChange, Remaining, Revocation, UserOrGroup, overview,
+    split_note,
 };
 
 use super::{export::Naming, queue::submit_all, view};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
-    complain, say, say_json,
+    complain,
+    images::queue::or_queue,
+    say, say_json,
     terminal::{access::with_access, escape::one_line},
 };
 
@@ -210,7 +213,9 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             of.who.cluster.confirm(text, json, &me.remaining(&album.images(), Focus::default()).await)
         }
         AlbumCommand::Grant { of, viewer, views } => {
-            let (me, album) = of.find(None).await?;
+            let me = of.who.logged_in().await?;
+            let later = (views == 0).then(|| Revocation::Album(of.album.to_string(), Some(viewer.clone())));
+            let album = or_queue(of.among(&me, Some(&me.user)).await, &me, &of.who.cluster, later)?;
             let changes: Vec<_> =
                 album.photos.iter().map(|line| me.grant(line.image, &viewer, views)).collect();
             let text =
@@ -267,8 +272,10 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
 }
 
 async fn revoke(of: &Named, viewer: Option<&UserOrGroup>) -> anyhow::Result<()> {
-    let (me, album) = of.find(None).await?;
-    let changes = me.revocations(&album.images(), viewer).await?;
+    let me = of.who.logged_in().await?;
+    let later = || Revocation::Album(of.album.to_string(), viewer.cloned());
+    let album = or_queue(of.among(&me, Some(&me.user)).await, &me, &of.who.cluster, later())?;
+    let changes = or_queue(me.revocations(&album.images(), viewer).await, &me, &of.who.cluster, later())?;
     let name = &of.album;
     let whom = viewer.map_or_else(|| "everybody".to_owned(), ToString::to_string);
     if viewer.is_some() && changes.is_empty() {

@@ -1,18 +1,24 @@
-//! `veil delete`: deletes images from this device.
+//! `veil delete` and `veil undelete`.
 
 use std::ffi::OsString;
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
+use veil_env::moment;
 use veil_peer::delete_images;
+use veil_types::{one_line, text::best_matches};
+use veil_user::{KeptCopy, LoggedIn, Revocation, split_title};
 
-use super::album::photos;
-use crate::cli::args::{image::exact_image_of, session::UserArgs};
+use super::{album::photos, queue::or_queue};
+use crate::cli::{
+    args::{image::exact_image_of, session::UserArgs},
+    complain, say, say_json,
+};
 
 /// Delete images from your library, and withdraw those that are yours.
 ///
 /// This deletes their sealed files, previews and kept originals from the library of this device. Nobody can open an image
-/// of yours again, not even you. Files outside the library stay.
+/// of yours again. Files outside the library stay, and your keepers hold theirs for 30 days, for `veil undelete`.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
     /// The images: their ids or titles, or the sealed files.
@@ -31,9 +37,107 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     }
     images.sort();
     images.dedup();
-    let withdrawn = delete_images(&me, &images).await?;
+    let withdrawn =
+        or_queue(delete_images(&me, &images).await, &me, &who.cluster, Revocation::Withdraw(images.clone()))?;
+    if withdrawn > 0 {
+        tell_what_stays(&me).await;
+    }
     who.cluster.done(
         format_args!("no longer in your library: {}; withdrawn: {withdrawn}", photos(images.len())),
         json!({ "images": images, "withdrawn": withdrawn }),
     )
+}
+
+/// Says what a deletion leaves with the user's keepers, if there are any.
+pub(super) async fn tell_what_stays(me: &LoggedIn) {
+    if me.keepers().await.is_ok_and(|keepers| !keepers.is_empty()) {
+        complain(format_args!(
+            "your keepers hold their verified copies for 30 days, and only you can get them back, with `veil undelete`. To \
+             erase them at once, ask each keeper to run `veil keepers erase {}`",
+            me.user
+        ));
+    }
+}
+
+/// Get deleted images back from your keepers, or list them.
+///
+/// A keeper holds a deleted image for 30 days, unless it needs the room. Their peer has to be online. The image comes back
+/// without viewers, and your peer or `veil restore` fetches its file.
+#[derive(Debug, Args)]
+pub(crate) struct UndeleteArgs {
+    /// The ids or titles of the images, or the names of albums. Without any, the images are listed.
+    #[arg(value_name = "IMAGE")]
+    images: Vec<String>,
+    /// Get all of them back.
+    #[arg(long, conflicts_with = "images")]
+    all: bool,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+const NOT_KEPT: &str = "A keeper's peer must be online, and needs a few seconds to learn of a deletion";
+
+pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteArgs) -> anyhow::Result<()> {
+    let me = who.logged_in().await?;
+    let kept = me.kept_copies().await?;
+    if named.is_empty() && !all {
+        return list(&kept, who.cluster.json);
+    }
+    let mut chosen = Vec::from_iter(kept.iter().filter(|_| all));
+    for name in &named {
+        chosen.extend(meant(name, &kept)?);
+    }
+    anyhow::ensure!(!chosen.is_empty(), "no deleted image of yours is on offer. {NOT_KEPT}");
+    chosen.sort_by_key(|copy| copy.undelete.receipt.image);
+    chosen.dedup_by_key(|copy| copy.undelete.receipt.image);
+    for copy in &chosen {
+        me.undelete(copy).await?;
+    }
+    if let Some(KeptCopy { keeper, .. }) = chosen.iter().find(|copy| !copy.is_keeper) {
+        complain(format_args!(
+            "{keeper} is no longer your keeper, and sends nothing until `veil keepers add {keeper}`"
+        ));
+    }
+    let images = Vec::from_iter(chosen.iter().map(|copy| copy.undelete.receipt.image));
+    who.cluster.done(
+        format_args!(
+            "{} undeleted, without viewers; your peer or `veil restore` fetches the files",
+            photos(images.len())
+        ),
+        json!({ "images": images }),
+    )
+}
+
+/// The copies with this id, title, album or name within an album.
+fn meant<'a>(name: &str, kept: &'a [KeptCopy]) -> anyhow::Result<Vec<&'a KeptCopy>> {
+    let parts: [fn(&str) -> &str; 3] =
+        [|title| title, |title| split_title(title).0.unwrap_or(title), |title| split_title(title).1];
+    let by_id =
+        Vec::from_iter(kept.iter().filter(|copy| name.parse().ok() == Some(copy.undelete.receipt.image)));
+    let by_title =
+        parts.map(|part| best_matches(name, Vec::from_iter(kept), |copy| part(&copy.undelete.receipt.title)));
+    let found = [by_id].into_iter().chain(by_title).find(|found| !found.is_empty());
+    found.ok_or_else(|| {
+        anyhow::anyhow!("{name:?} is not among the images that `veil undelete` lists. {NOT_KEPT}")
+    })
+}
+
+fn list(kept: &[KeptCopy], is_json: bool) -> anyhow::Result<()> {
+    if is_json {
+        return Ok(say_json(&Value::from_iter(kept.iter().map(|KeptCopy { undelete, keeper, until_ms, .. }| {
+            json!({ "image": undelete.receipt.image, "title": undelete.receipt.title, "keeper": keeper, "until_ms": until_ms })
+        })))?);
+    }
+    if kept.is_empty() {
+        say(format_args!("no deleted image of yours is on offer. {NOT_KEPT}"))?;
+    }
+    for KeptCopy { undelete, keeper, until_ms, .. } in kept {
+        let until = until_ms.map(|until_ms| format!(" until {}", moment(until_ms))).unwrap_or_default();
+        say(format_args!(
+            "{}  with {keeper}{until}  {}",
+            undelete.receipt.image,
+            one_line(&undelete.receipt.title)
+        ))?;
+    }
+    Ok(())
 }

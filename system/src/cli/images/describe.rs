@@ -9,14 +9,16 @@ use veil_directory::{Describe, Grant, ImageDetails, Refusal};
 use veil_env::{moment, os_error::with_causes};
 use veil_peer::Library;
 use veil_types::count_of;
-use veil_user::{Focus, UserError, split_title};
+use veil_user::{Focus, Revocation, UserError, split_title};
 
 use crate::cli::{
     args::{
         image::{exact_image_of, image_of},
         session::UserArgs,
     },
-    complain, say, say_json,
+    complain,
+    images::queue::or_queue,
+    say, say_json,
     terminal::escape::one_line,
 };
 
@@ -104,11 +106,11 @@ fn text(known: &ImageDetails) -> String {
     lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
 }
 
-/// Withdraw your image for good.
+/// Withdraw your image.
 ///
 /// The cluster deletes the key, so nobody can open a sealed file of this image again, including you. Users
 /// who had views left, or have asked for some, are notified. To take back the views of one user only, use
-/// `veil revoke`.
+/// `veil revoke`. If you have a keeper, `veil undelete` gets the image back for 30 days.
 #[derive(Debug, Args)]
 pub(crate) struct WithdrawArgs {
     /// The image: its id or title, or the sealed file.
@@ -130,7 +132,8 @@ pub(crate) async fn withdraw(args: WithdrawArgs) -> anyhow::Result<()> {
     if is_gone && let Err(error) = Library::location(&me.home, &me.user)?.forget_thumbnail(image) {
         complain(format_args!("the thumbnail is still there: {}", with_causes(&error)));
     }
-    withdrawn?;
+    or_queue(withdrawn, &me, &who.cluster, Revocation::Withdraw(vec![image]))?;
+    super::delete::tell_what_stays(&me).await;
     who.cluster.done(
         format_args!("image {image} is withdrawn: nobody can open it any more"),
         json!({ "image": image.to_string(), "withdrawn": true }),

@@ -65,6 +65,7 @@ async fn restore_library(me: &LoggedIn, report: &mut Report) -> anyhow::Result<(
     for (image, path) in set_damaged_aside(&library, me.timeout)? {
         report.file("damaged", Some(image), &path, None)?;
     }
+    me.recover_from_keepers().await?.iter().for_each(|line| complain(one_line(line)));
     let missing = report.files(me.restore(library.folder()).await?)?;
     let on_result = |line: &Listing, fetched: Result<Downloaded, DownloadError>| -> anyhow::Result<()> {
         match fetched {

@@ -245,7 +245,8 @@ impl Prepared<'_> {
     async fn seal_as(self, me: &LoggedIn, batch: &Batch) -> anyhow::Result<Done> {
         let Self { path, photo, title, output, .. } = self;
         // Viewers would be notified of an image that they never get.
-        let _space = Library::of(&me.home, &me.user)?.room_to_seal(photo.bytes())?;
+        let (library, file) = (Library::of(&me.home, &me.user)?, output.path().to_owned());
+        let _space = library.room_to_seal(photo.bytes())?;
         let request = me.begin_photo(batch.new_image(me, &title), &photo).await;
         // This program may have waited for another one, which may have written the same file.
         let request = request.with_context(|| shown(path))?.unless(output.ensure_free())?;
@@ -253,6 +254,9 @@ impl Prepared<'_> {
         let report = report(&sealed.answer, &title, output.path(), true, photo.has_location())?;
         output.write(&sealed.answer.png)?;
         let stored = batch.store(me, &sealed.answer, &photo, &title).await;
+        if !library.exists() && file.as_os_str() != STANDARD {
+            me.note_output(sealed.answer.image, &file);
+        }
         let (image, has_location) = (sealed.settle()?.image, photo.has_location());
         Ok(Done {
             path: path.to_owned(),

@@ -62,7 +62,7 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
         || anyhow::Ok(!print && who.user.is_none() && who.cluster.device()?.home.last_user()?.is_none());
     let me = match join || is_newcomer()? {
         true => None,
-        false => match session(&who).await {
+        false => match session(&who, veil_user::Relogin::Always).await {
             // The page asks for a pairing code or a recovery code.
             Err(error) if !print && error.is::<KeyRefused>() => {
                 complain(error);

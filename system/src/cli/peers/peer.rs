@@ -99,6 +99,10 @@ pub(crate) struct PeerArgs {
     /// images have no titles then, because cameras write the time into the names of files.
     #[arg(long, requires = "watch")]
     watch_strip_metadata: bool,
+    /// If your session on this device was ended from another one, exit until you run `veil login`. Without this option, a
+    /// peer that starts logs in again with your key, and says so.
+    #[arg(long)]
+    stay_logged_out: bool,
     #[command(flatten)]
     who: UserArgs,
 }
@@ -195,7 +199,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
         strips_metadata: watch_strip_metadata,
         ..rule
     });
-    let me = session(&who).await?;
+    let me = session(&who, if args.stay_logged_out { Relogin::IfLost } else { Relogin::Always }).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
@@ -204,16 +208,21 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
 }
 
 /// The session in which a peer starts. If it has ended, the key on this device begins another one.
-pub(super) async fn session(who: &UserArgs) -> anyhow::Result<LoggedIn> {
+pub(super) async fn session(who: &UserArgs, when: Relogin) -> anyhow::Result<LoggedIn> {
     let me = who.session().await?;
     let sessions = me.client.sessions(me.user.clone()).deadline(me.short_deadline(SESSION_CHECK).await).await;
     if sessions != Err(ClientError::Refused(Refusal::NoSession)) || me.home.key(&me.user)?.is_none() {
         return Ok(me);
     }
-    match me.relogin(Relogin::Always).await {
+    match me.relogin(when).await {
         // The peer tries again, and meanwhile the page shows the user's own images.
         Err(UserError::Client(error)) if error.is_unanswered() => Ok(me),
         Err(UserError::Client(ClientError::NotProven)) => Err(KeyRefused(me.user).into()),
+        Err(error @ UserError::NotLoggedIn { .. }) => {
+            // Otherwise its expiry, or a later restore, would be a reason to log in.
+            me.home.forget_session(&me.user)?;
+            Err(anyhow::Error::new(error).context("the session was ended from another device"))
+        }
         me => Ok(me?),
     }
 }

@@ -9,7 +9,7 @@ use veil_crypto::identity::{Password, SessionId};
 use veil_directory::{EndSession, EndSessions, Refusal};
 use veil_env::system_clock;
 use veil_types::UserName;
-use veil_user::{Device, LoggedIn, Rekeyed, Repeated, UserError};
+use veil_user::{Device, LoggedIn, Rekeyed, Repeated, Revocation, UserError};
 
 use crate::cli::{
     ClusterArgs,
@@ -17,7 +17,9 @@ use crate::cli::{
         password::{PasswordArgs, new_password},
         session::{UserArgs, catch_up, kept_in},
     },
-    complain, say, say_json,
+    complain,
+    images::queue::or_queue,
+    say, say_json,
     terminal::escape::{in_json, one_line, shown},
 };
 
@@ -157,7 +159,7 @@ pub(crate) async fn logout(args: LogoutArgs) -> anyhow::Result<()> {
 fn log_out_here(me: &LoggedIn, who: &UserArgs) -> anyhow::Result<()> {
     me.abandon_session()?;
     complain("the cluster does not answer, so it ends the session at your next login here, or within a week");
-    if me.queue().waiting().is_ok_and(|waiting| !waiting.is_empty()) {
+    if !me.queue().is_empty().unwrap_or(true) {
         complain("your queued changes, including revocations, are not in effect until you log in here again");
     }
     who.cluster.done(
@@ -191,6 +193,14 @@ enum SessionsCommand {
 pub(crate) async fn sessions(args: SessionsArgs) -> anyhow::Result<()> {
     let SessionsArgs { command, who } = args;
     let me = who.logged_in().await?;
+    let later = command.as_ref().map(|command| match command {
+        SessionsCommand::Revoke { session } => Revocation::Session(Some(session.clone())),
+        SessionsCommand::RevokeOthers => Revocation::Session(None),
+    });
+    or_queue(list_or_end(&me, command, &who).await, &me, &who.cluster, later)
+}
+
+async fn list_or_end(me: &LoggedIn, command: Option<SessionsCommand>, who: &UserArgs) -> anyhow::Result<()> {
     let (user, own) = (me.user.clone(), me.session.token.id());
     let deadline = who.cluster.deadline();
     let listed = me.client.sessions(user.clone()).deadline(deadline).await?;
@@ -235,7 +245,7 @@ pub(crate) async fn sessions(args: SessionsArgs) -> anyhow::Result<()> {
                 me.home.forget_session(&me.user)?;
             }
             who.cluster.done(format_args!("session {found} is ended"), json!({ "sessions_ended": 1 }))?;
-            warn_of_lost_device(&who, CAN_LOG_IN);
+            warn_of_lost_device(who, CAN_LOG_IN);
         }
         Some(SessionsCommand::RevokeOthers) => {
             let count = me
@@ -246,7 +256,7 @@ pub(crate) async fn sessions(args: SessionsArgs) -> anyhow::Result<()> {
                 .await?;
             who.cluster
                 .done(format_args!("other sessions ended: {count}"), json!({ "sessions_ended": count }))?;
-            warn_of_lost_device(&who, CAN_LOG_IN);
+            warn_of_lost_device(who, CAN_LOG_IN);
         }
     }
     Ok(())

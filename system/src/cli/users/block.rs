@@ -4,9 +4,9 @@ use clap::Args;
 use serde_json::{Value, json};
 use veil_directory::{Block, Unblock};
 use veil_types::UserName;
-use veil_user::Focus;
+use veil_user::{Focus, Revocation};
 
-use crate::cli::{args::session::UserArgs, say, say_json};
+use crate::cli::{args::session::UserArgs, images::queue::or_queue, say, say_json};
 
 /// Block a user.
 ///
@@ -23,7 +23,8 @@ pub(crate) struct BlockArgs {
 pub(crate) async fn block(BlockArgs { blocked, who }: BlockArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     let block = Block { user: me.user.clone(), blocked: blocked.clone() };
-    me.client.block_user(block).deadline(who.cluster.deadline()).await?;
+    let done = me.client.block_user(block).deadline(who.cluster.deadline()).await;
+    or_queue(done, &me, &who.cluster, Revocation::Block(blocked.clone()))?;
     let json = json!({ "user": blocked.as_str(), "blocked": true });
     let remaining = me.remaining_of_all(None, Focus::User(blocked.clone())).await;
     who.cluster.confirm(format_args!("{blocked} is blocked"), json, &remaining)

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use veil_directory::{AnswerJoin, AskToJoin, RemoveMember, Role, SetRole};
 use veil_env::moment;
 use veil_types::{GroupName, UserName};
-use veil_user::Focus;
+use veil_user::{Focus, Revocation};
 
-use crate::cli::{args::session::UserArgs, say, say_json};
+use crate::cli::{args::session::UserArgs, images::queue::or_queue, say, say_json};
 
 /// Share images with several people at once.
 ///
@@ -175,7 +175,7 @@ async fn refuse_all(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
 
 async fn leave(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
-    me.leave_group(&group).await?;
+    or_queue(me.leave_group(&group).await, &me, &who.cluster, Revocation::Leave(group.clone()))?;
     let remaining = me.remaining_of_all(Some(&group), Focus::default()).await;
     who.cluster.confirm(
         format_args!("{} is not in group {group} any more", me.user),
@@ -188,7 +188,8 @@ async fn leave(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
 async fn remove(OneMember { group, member, who }: OneMember) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     let remove = RemoveMember { admin: me.user.clone(), group: group.clone(), member: member.clone() };
-    me.client.remove_from_group(remove).deadline(who.cluster.deadline()).await?;
+    let done = me.client.remove_from_group(remove).deadline(who.cluster.deadline()).await;
+    or_queue(done, &me, &who.cluster, Revocation::Member(group.clone(), member.clone()))?;
     let remaining = me.remaining_of_all(None, Focus::User(member.clone())).await;
     who.cluster.confirm(
         format_args!("{member} is not in group {group} any more"),
@@ -202,8 +203,9 @@ async fn admin(AdminArgs { of, revoke }: AdminArgs) -> anyhow::Result<()> {
     let OneMember { group, member, who } = of;
     let me = who.logged_in().await?;
     let role = if revoke { Role::Member } else { Role::Admin };
-    let set = SetRole { admin: me.user, group: group.clone(), member: member.clone(), role };
-    me.client.set_role(set).deadline(who.cluster.deadline()).await?;
+    let set = SetRole { admin: me.user.clone(), group: group.clone(), member: member.clone(), role };
+    let done = me.client.set_role(set).deadline(who.cluster.deadline()).await;
+    or_queue(done, &me, &who.cluster, revoke.then(|| Revocation::Admin(group.clone(), member.clone())))?;
     let text = format!("{member} is {} of group {group}", if revoke { "a plain member" } else { "an admin" });
     who.cluster
         .done(text, json!({ "group": group.as_str(), "user": member.as_str(), "role": name(role) }))?;

@@ -7,11 +7,13 @@ use serde_json::{Value, json};
 use veil_crypto::identity::InvitationId;
 use veil_directory::RevokeInvitation;
 use veil_env::moment;
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, Revocation};
 
 use crate::cli::{
     args::{duration, session::UserArgs},
-    complain, say, say_json,
+    complain,
+    images::queue::or_queue,
+    say, say_json,
     terminal::{print::Unprinted, qr},
 };
 
@@ -40,7 +42,7 @@ pub(crate) async fn run(args: InviteArgs) -> anyhow::Result<()> {
     let InviteArgs { valid, list: listed, revoke: revoked, who } = args;
     let me = who.logged_in().await?;
     match revoked {
-        Some(id) => revoke(&me, &id, &who).await,
+        Some(id) => or_queue(revoke(&me, &id, &who).await, &me, &who.cluster, Revocation::Invitation(id)),
         None if listed => list(&me, &who).await,
         None => invite(&me, valid, &who).await,
     }

@@ -6,12 +6,14 @@ use serde_json::{Value, json};
 use veil_client::Credential;
 use veil_directory::extension::device::{Account, ListedDevice};
 use veil_env::system_clock;
-use veil_user::{DeviceList, short_id};
+use veil_user::{DeviceList, Revocation, short_id};
 
 use super::account::span;
 use crate::cli::{
     args::{password::PasswordArgs, session::UserArgs},
-    complain, say, say_json,
+    complain,
+    images::queue::or_queue,
+    say, say_json,
     terminal::escape::one_line,
 };
 
@@ -117,7 +119,9 @@ fn named(devices: &[ListedDevice]) -> String {
 
 async fn lock_out(args: LockOutArgs, who: &UserArgs) -> anyhow::Result<()> {
     let mut me = who.logged_in().await?.enrolled().await?;
-    let mut devices = me.devices().await?;
+    // A password cannot wait in the queue.
+    let later = me.home.key(&me.user)?.map(|_| Revocation::Device(args.device.clone()));
+    let mut devices = or_queue(me.devices().await, &me, &who.cluster, later)?;
     let Account { has_password, has_recovery_code, .. } = devices.account;
     let lost: Vec<_> = match &args.device {
         Some(text) => vec![find(&devices, text)?],

@@ -147,6 +147,8 @@ struct Trial {
     peers: BTreeMap<String, Peer>,
     model: Model,
     backup: Option<Model>,
+    /// That of the copied data folders.
+    copied: Option<Model>,
     /// The id of each photo that was ever sealed.
     ids: Vec<String>,
     /// Anna's home folders. She uses the first.
@@ -175,6 +177,7 @@ impl Trial {
             nodes: Vec::new(),
             model: Model::default(),
             backup: None,
+            copied: None,
             ids: Vec::new(),
             devices: vec![DESKTOP.to_owned()],
             locked_out: Vec::new(),
@@ -406,11 +409,47 @@ impl Trial {
         self.done("", &format!("cluster restore backup.tar cluster --published-host {}", self.router.host));
         self.start();
         self.model = self.backup.clone().unwrap();
+        self.copied = None;
     }
 
-    /// The model becomes that of the backup, changed by nothing but what Anna is told.
+    /// Copies the data folders, with all changes in that of node 1.
+    fn copy_folders(&mut self) {
+        self.done(HOST, "leader transfer --to 1 --operator cluster/operator");
+        self.stop();
+        let _ = fs::remove_dir_all(self.folder.path().join("older"));
+        assert!(
+            Command::new("cp")
+                .args(["-a", "cluster", "older"])
+                .current_dir(&self.folder)
+                .status()
+                .unwrap()
+                .success()
+        );
+        self.start();
+        self.copied = Some(self.model.clone());
+    }
+
+    /// Continues with all of these copies, or else with node 1 alone.
+    fn roll_back(&mut self, has_all: bool) {
+        self.stop();
+        let cluster = self.folder.path().join("cluster");
+        fs::remove_dir_all(&cluster).unwrap();
+        fs::rename(self.folder.path().join("older"), &cluster).unwrap();
+        if !has_all {
+            ["n2", "n3"].iter().for_each(|lost| fs::remove_dir_all(cluster.join(lost)).unwrap());
+            self.done("", "cluster recover --config cluster/n1/node.toml --yes");
+        }
+        self.start();
+        self.model = self.copied.take().unwrap();
+    }
+
     fn restore(&mut self) {
         self.restore_nodes();
+        self.log_in_again();
+    }
+
+    /// The model is the older one, changed by nothing but what Anna is told.
+    fn log_in_again(&mut self) {
         // The desktop first: it has the key of the backup. Again at the end, for photos that the laptop has registered.
         self.devices.sort();
         for device in [&self.devices[..], &self.devices[..1]].concat() {
@@ -553,4 +592,16 @@ fn who_can_open_a_photo_is_what_its_owner_was_told() {
             trial.step(Action::random(&mut rng, &trial.model));
         }
     }
+}
+
+#[test]
+fn data_folders_that_were_all_put_back_count_as_a_restore() {
+    let mut trial = Trial::new();
+    trial.step(Action::Seal { album: "Trip", whom: "ben" });
+    trial.copy_folders();
+    trial.step(Action::Grant { photo: 0, whom: "ben", views: 0 });
+    trial.step(Action::Seal { album: "Private", whom: "carl" });
+    trial.roll_back(true);
+    trial.log_in_again();
+    trial.step(Action::View { photo: 0, viewer: "ben" });
 }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use rand::CryptoRng;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use serde::{Deserialize, Serialize};
 use veil_types::UserName;
 
@@ -111,6 +112,38 @@ impl ClusterKeys {
         }
         let off_ms = challenge.issued_ms.abs_diff(now_ms);
         if off_ms > CHALLENGE_LIFETIME_MS { Err(BadChallenge::OutOfTime { off_ms }) } else { Ok(()) }
+    }
+
+    /// Authenticates a message that only this cluster will check. Each `purpose` has a key of its own. Tags are compared
+    /// in constant time.
+    #[doc(hidden)]
+    pub fn tag(&self, purpose: &'static str, message: &[u8]) -> blake3::Hash {
+        blake3::keyed_hash(&blake3::derive_key(purpose, &self.secret), message)
+    }
+
+    /// Encrypts a message that only this cluster will read. As in SIV, the nonce is derived from the message, so equal
+    /// messages give equal bytes.
+    #[doc(hidden)]
+    pub fn encrypt(&self, mut message: Vec<u8>) -> Vec<u8> {
+        let tag = self.tag("veil 2027-01-02 cluster message nonces v1", &message);
+        let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| tag.as_bytes()[at]);
+        self.cipher()
+            .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut message)
+            .expect("a message in memory is within the cipher's limit");
+        [&nonce, &message[..]].concat()
+    }
+
+    /// Undoes [`Self::encrypt`]. `None` if the bytes were changed, or are from another cluster.
+    #[doc(hidden)]
+    pub fn decrypt(&self, encrypted: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, rest) = encrypted.split_first_chunk()?;
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        Some(self.cipher().open_in_place(nonce, Aad::empty(), &mut rest.to_vec()).ok()?.to_vec())
+    }
+
+    fn cipher(&self) -> LessSafeKey {
+        let key = blake3::derive_key("veil 2027-01-02 cluster message key v1", &self.secret);
+        LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).expect("32 bytes are a key"))
     }
 
     /// The public key that verifies the cluster's signatures.

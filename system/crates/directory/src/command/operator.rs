@@ -68,6 +68,8 @@ impl Execute for SetClock {
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
         let SetClock { clock_ms } = self;
         let was_ms = std::mem::replace(&mut directory.clock_ms, clock_ms);
+        // Commands will be applied in those times now, and must not look like the proof of a rollback.
+        directory.gaps = directory.gaps.iter().copied().filter(|gap| gap.at_ms <= clock_ms).collect();
         Ok(Effect::ClockSet { was_ms, clock_ms })
     }
 }

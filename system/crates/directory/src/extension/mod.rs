@@ -11,6 +11,8 @@ pub mod dump;
 mod encoding;
 pub mod lock_out;
 pub mod receipt;
+pub mod recovery;
+pub mod rollback;
 
 use serde::{Deserialize, Serialize};
 use veil_types::{RequestId, codec};
@@ -72,6 +74,7 @@ impl AnyAction {
             Self::Extension(ExtensionCommand::Reregister(it)) => {
                 codec::encode(&("reregister", it.receipt.image))
             }
+            Self::Extension(ExtensionCommand::Undelete(it)) => codec::encode(&("undelete", it.receipt.image)),
             Self::Extension(_) => codec::encode(self),
         };
         fingerprint(encoded, identity)
@@ -180,6 +183,8 @@ commands! {
     album::MovePhotos since 3,
     album::RenameAlbum since 3,
     batch::AcknowledgeBatch since 3,
+    recovery::Undelete since 4,
+    rollback::RecordRollback since 4,
 }
 
 questions! {
@@ -193,4 +198,6 @@ questions! {
     access::GroupViewers since 3,
     access::SealedFrom since 3,
     access::Duplicates since 3,
+    recovery::RecoveryRecords since 4,
+    rollback::NextCheckpoint since 4,
 }

@@ -29,6 +29,35 @@ pub struct Receipt {
     body: Option<BodyHash>,
 }
 
+impl Receipt {
+    /// `None` unless this user owns the image.
+    pub(super) fn of(directory: &Directory, owner: &UserName, id: ImageId) -> Option<Self> {
+        let image = directory.images.get(&id).filter(|image| image.owner == *owner)?;
+        Some(Self {
+            image: id,
+            key: image.key.clone(),
+            title: image.about.as_ref().map(|about| about.title.clone()).unwrap_or_default(),
+            owner_key: image.owner_key,
+            media: image.media,
+            length: image.length,
+            digest: image.digest,
+            body: image.body,
+        })
+    }
+
+    /// Adds its image to the directory, without grants.
+    pub(super) fn register(self, directory: &mut Directory, owner: UserName) -> Applied {
+        let Self { image, key, title, owner_key, media, length, digest, body } = self;
+        if directory.index.withdrawn.contains_key(&image) {
+            return Err(Refusal::UnknownImage { image });
+        }
+        directory.not_older(&key)?;
+        let (grants, group_grants) = Default::default();
+        let new = New { owner, owner_key, key, media, length, digest, body, grants, group_grants, title };
+        directory.put_new(RequestId(image.0), new).map(|_| Effect::Done)
+    }
+}
+
 /// Asks for the receipts of a user's own images.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipts {
@@ -50,20 +79,7 @@ impl Question for Receipts {
     }
 
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
-        let receipt = |id: ImageId| {
-            let image = directory.images.get(&id).filter(|image| image.owner == self.owner)?;
-            Some(Receipt {
-                image: id,
-                key: image.key.clone(),
-                title: image.about.as_ref().map(|about| about.title.clone()).unwrap_or_default(),
-                owner_key: image.owner_key,
-                media: image.media,
-                length: image.length,
-                digest: image.digest,
-                body: image.body,
-            })
-        };
-        Ok(self.images.iter().copied().filter_map(receipt).collect())
+        Ok(self.images.iter().filter_map(|image| Receipt::of(directory, &self.owner, *image)).collect())
     }
 }
 
@@ -88,18 +104,10 @@ impl Execute for Reregister {
     }
 
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
-        let Self { owner, receipt } = self;
-        let Receipt { image, key, title, owner_key, media, length, digest, body } = receipt;
-        let sealed = RequestId(image.0);
-        if !directory.restores.iter().any(|restored| restored.may_have_lost(sealed.unix_ms()))
-            || directory.index.withdrawn.contains_key(&image)
-        {
+        let image = self.receipt.image;
+        if !directory.restores.iter().any(|restored| restored.may_have_lost(RequestId(image.0).unix_ms())) {
             return Err(Refusal::UnknownImage { image });
         }
-        directory.not_older(&key)?;
-        let grants = Default::default();
-        let group_grants = Default::default();
-        let new = New { owner, owner_key, key, media, length, digest, body, grants, group_grants, title };
-        directory.put_new(sealed, new).map(|_| Effect::Done)
+        self.receipt.register(directory, self.owner)
     }
 }

@@ -92,6 +92,8 @@ pub struct Directory {
     pub(crate) keeper_groups: OrdSet<(GroupName, UserName)>,
     /// When the directory was restored from backups, so that devices can repeat what was lost.
     pub(crate) restores: OrdSet<Restored>,
+    /// The times between two commands, each as the loss that it would be if a device had seen a command within it.
+    pub(crate) gaps: OrdSet<Restored>,
     /// The ids of albums, by owner and name.
     pub(crate) albums: OrdMap<(UserName, String), AlbumId>,
     pub(crate) ended_grants: OrdMap<(ImageId, Grantee), EndedGrant>,
@@ -133,6 +135,7 @@ impl Default for Directory {
             keepers: OrdSet::new(),
             keeper_groups: OrdSet::new(),
             restores: OrdSet::new(),
+            gaps: OrdSet::new(),
             albums: OrdMap::new(),
             ended_grants: OrdMap::new(),
             first_names: OrdMap::new(),

@@ -166,6 +166,7 @@ sections! {
         |into, (session, device)| into.session_devices.insert(session, device);
     28 "recovery keys": (UserName, PublicKey), |from| &from.recovery_keys,
         |into, (user, key)| into.recovery_keys.insert(user, key);
+    29 "gaps": Restored, |from| &from.gaps, |into, gap| into.gaps.insert(gap);
 }
 
 /// Whether a planted bug leaves this section out.

@@ -87,7 +87,8 @@ impl Directory {
 
 /// The maximum number of records that one command touches, except [`Restore`](crate::Restore), which is for
 /// operators and limited by [`MAX_WEIGHT`](crate::MAX_WEIGHT). Larger changes take effect at once, and their
-/// records are deleted by later commands. Atomic changes of many photos have limits of their own.
+/// records are deleted by later commands. Atomic changes of many photos have limits of their own, and a
+/// rollback ends all sessions.
 pub const MAX_WORK: u64 = 3_072;
 
 /// The number of records that the last command has touched. It is not part of the state, because nothing depends on it.

@@ -10,11 +10,13 @@ use super::{
 use crate::extension::{
     dump::{ExtensionRecord, RestoreExtensions, Restored},
     receipt::{Receipts, Reregister},
+    recovery::{RecoveryRecords, Undelete},
+    rollback::{Checkpoint, NextCheckpoint, RecordRollback},
 };
 
-/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, and the deduplication cache. Any
+/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, and the deduplication cache. Any
 /// other section must survive, and `everything` must have an example of each, so new state fails here until it is dumped.
-const TRANSIENT: [u8; 4] = [4, 5, 13, 27];
+const TRANSIENT: [u8; 5] = [4, 5, 13, 27, 29];
 
 fn extensions(directory: &Directory) -> Vec<ExtensionRecord> {
     let mut records = Vec::new();
@@ -92,4 +94,84 @@ fn only_the_owner_gets_a_receipt_and_it_only_works_after_a_restore() {
     let private = Image { grants: Grants::default(), ..(*live.directory.images[&image]).clone() };
     assert_eq!(*old.directory.images[&image], private);
     old.assert_sound();
+}
+
+fn ask<Q: question::Question>(fixture: &Fixture, secret: u8, now_ms: u64, question: Q) -> Q::Reply {
+    let context = question::Context { applied: 0, now_ms, keys: ClusterKeys::from_secret([secret; 32]) };
+    question.answer(&fixture.directory, &context).unwrap()
+}
+
+#[test]
+fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its_owner() {
+    let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
+    let image = fixture.image("anna", &[("ben", 2)]);
+    fixture.titles("anna", image, "lake").unwrap();
+    fixture.does(SetKeepers { user: name("anna"), keepers: vec![name("carl")] }.into()).unwrap();
+    let records = |keeper| {
+        ask(
+            &fixture,
+            1,
+            NOW,
+            RecoveryRecords { keeper: name(keeper), owner: name("anna"), images: vec![image] },
+        )
+    };
+    assert_eq!(records("ben"), []);
+    let (_, record) = records("carl").remove(0);
+    let stored = codec::encode(&record).unwrap();
+    assert!(!stored.windows(4).any(|part| part == b"lake"));
+    assert_eq!(blake3::hash(&stored).to_hex()[..16], *"GOLDEN", "keepers store these bytes");
+    let (directory, mut namesake) = (fixture.directory.clone(), fixture.directory.clone());
+    namesake.users[&name("anna")].registered_ms += 1;
+    assert_eq!(record.open(&namesake, &ClusterKeys::from_secret([1; 32]), &name("anna")), None);
+    let open = |secret, user| record.open(&directory, &ClusterKeys::from_secret([secret; 32]), &name(user));
+    assert_eq!([open(1, "carl"), open(2, "anna")], [None, None]);
+
+    let before = (*fixture.directory.images[&image]).clone();
+    fixture.withdraws("anna", image).unwrap();
+    let undelete = Undelete { owner: name("anna"), receipt: open(1, "anna").unwrap(), record };
+    let by = |user| Actor::Session(session(&name(user)));
+    assert!(matches!(fixture.extends(by("carl"), undelete.clone()), Err(Refusal::NotYou { .. })));
+    fixture.extends(by("anna"), undelete).unwrap();
+    assert_eq!(
+        *fixture.directory.images[&image],
+        Image { grants: Grants::default(), revision: NOW, ..before }
+    );
+    fixture.assert_sound();
+}
+
+#[test]
+fn only_a_checkpoint_of_a_lost_history_proves_a_rollback_and_only_once() {
+    let mut live = Fixture::of(&["anna"]);
+    live.directory.cluster_version = 4;
+    let next = |fixture: &Fixture, secret, last: Option<Checkpoint>| {
+        ask(fixture, secret, NOW + 9_000, NextCheckpoint { last })
+    };
+    let shared = next(&live, 1, None);
+    let mut copy = Fixture { directory: live.directory.clone(), number: 2_000, work: 0 };
+    live.directory.advance_clock(NOW + 2_000);
+    let [lost, forged] = [1, 2].map(|secret| next(&live, secret, None));
+    // Before and after the copy has had commands of its own.
+    for clock_ms in [NOW, NOW + 5_000, NOW + 8_000] {
+        copy.directory.advance_clock(clock_ms);
+        assert_eq!([shared, lost, forged].map(|last| next(&copy, 1, last).is_none()), [false, true, false]);
+        assert!(next(&live, 1, lost).is_some());
+    }
+    for sessions_left in [0, 1] {
+        copy.extends(Actor::Unauthenticated, RecordRollback { proof: lost.unwrap() }).unwrap();
+        assert_eq!(copy.directory.sessions.len(), sessions_left);
+        assert_eq!(
+            Vec::from_iter(&copy.directory.restores),
+            [&Restored { taken_ms: NOW, at_ms: NOW + 5_000 }]
+        );
+        assert!(next(&copy, 1, lost).is_some());
+        let _ = copy.does(log_in("anna"));
+    }
+}
+
+#[test]
+fn a_long_gap_outlasts_many_short_ones() {
+    let mut directory = Directory { cluster_version: 4, clock_ms: NOW, ..Directory::default() };
+    let long = Restored { taken_ms: NOW, at_ms: NOW + 3_600_000 };
+    (0..2_000).for_each(|second| directory.advance_clock(long.at_ms + 1_000 * second));
+    assert!(directory.gaps.contains(&long) && directory.gaps.len() == 1_024);
 }

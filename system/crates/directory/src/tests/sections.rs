@@ -55,6 +55,7 @@ const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28],
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29],
 ];
 
 fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
@@ -91,6 +92,8 @@ fn everything_at(version: u16) -> Directory {
         let records = vec![ExtensionRecord::Restored(Restored { at_ms: NOW, taken_ms: NOW - 1 })];
         fixture.extends(Actor::Operator, RestoreExtensions { records }).unwrap();
     }
+    fixture.directory.clock_ms = NOW - 5_000;
+    fixture.directory.advance_clock(NOW);
     let mut forgotten = Forgotten::default();
     forgotten.add(NOW - 2 * REQUEST_WINDOW_MS);
     fixture.directory.answers.set_forgotten(forgotten);

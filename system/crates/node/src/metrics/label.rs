@@ -63,6 +63,7 @@ labels! {
         AwaitSignals = "await_signals",
         CallBack = "call_back",
         Recipients = "recipients",
+        Inventory = "inventory",
     }
 }
 
@@ -96,6 +97,7 @@ pub(crate) fn kind_of(request: &Extended<Request, ExtensionRequest>) -> &'static
         Extended::Base(request) => request,
         Extended::Extension(ExtensionRequest::Execute(_, command)) => return command.name(),
         Extended::Extension(ExtensionRequest::Read(query)) => return query.name(),
+        Extended::Extension(ExtensionRequest::Inventory(_)) => return Service::Inventory.name(),
         Extended::Extension(ExtensionRequest::Rendezvous(request)) => {
             return match **request {
                 RendezvousRequest::AwaitSignals(_) => Service::AwaitSignals.name(),

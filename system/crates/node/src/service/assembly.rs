@@ -87,6 +87,7 @@ impl ClientService {
             ),
             presence: Mutex::default(),
             mailboxes: Mutex::default(),
+            inventories: Mutex::default(),
             pacing: Mutex::default(),
             restoring: tokio::sync::Mutex::default(),
             rewrapper: Rewrapper {

@@ -25,6 +25,7 @@ impl ClientService {
                 self.execute_extension(principal, request, command).await
             }
             ExtensionRequest::Rendezvous(request) => self.rendezvous(principal, *request).await,
+            ExtensionRequest::Inventory(request) => Box::pin(self.inventory(principal, *request)).await,
             ExtensionRequest::Read(query) => self.read_extension(principal.actor, query).await,
         }
     }
@@ -42,6 +43,26 @@ impl ClientService {
         let command_version = command.cluster_version();
         match &mut command {
             ExtensionCommand::Reregister(reregister) => self.rewrap_receipt(&mut reregister.receipt)?,
+            ExtensionCommand::Undelete(undelete) => {
+                let unknown = ServiceError::Declined(Refusal::UnknownImage { image: undelete.receipt.image });
+                let keys = self.keys.get();
+                undelete.receipt = undelete
+                    .record
+                    .open(&self.consensus.directory(), &keys, &undelete.owner)
+                    .ok_or(unknown)?;
+                self.rewrap_receipt(&mut undelete.receipt)?;
+            }
+            ExtensionCommand::RecordRollback(rollback) => {
+                self.confirm().await?;
+                let (keys, now_ms) = (self.keys.get(), self.consensus.time().now_ms);
+                // Another device may have been quicker.
+                if !rollback.proof.proves_rollback(&self.consensus.directory(), &keys, now_ms) {
+                    return Ok(Reply::Done);
+                }
+                veil_env::warn!(
+                    "a device has seen changes that the directory has lost: all sessions end, as after a restore"
+                );
+            }
             ExtensionCommand::Enrol(enrol) if principal.session() != Some(enrol.session) => {
                 return Err(ServiceError::Declined(Refusal::UnknownSession));
             }

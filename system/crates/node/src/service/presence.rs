@@ -106,6 +106,13 @@ impl ClientService {
         let keepers =
             owner.as_ref().map(|owner| self.consensus.directory().keepers(owner)).unwrap_or_default();
         let lives = self.living();
+        // A peer offers only its newest images.
+        let verified = owner.as_ref().map_or_else(Vec::new, |owner| {
+            let inventories = self.inventories.lock();
+            let having =
+                inventories.of(owner, self.began.elapsed()).filter(|(_, one)| one.intact.contains(&image));
+            having.map(|(session, _)| session).collect()
+        });
         let (mut presence, now) = (self.presence.lock(), self.began.elapsed());
         presence.enter(epoch, now);
         let (mut holders, mut viewers) = (Vec::new(), Vec::new());
@@ -113,6 +120,10 @@ impl ClientService {
             let owns = owner.as_ref() == Some(&user);
             let keeps = keepers.contains(&user);
             let peers = presence.peers_with(image, &user).filter(|peer| peer.session != session);
+            let peers = peers.map(|peer| Offer {
+                offers: peer.offers || (peer.is_full && verified.contains(&peer.session)),
+                ..peer
+            });
             let peers =
                 peers.filter(|peer| (peer.offers || owns || keeps && peer.is_full) && lives(peer.session));
             let peers = peers.map(|Offer { address, offers, .. }| {
@@ -146,7 +157,7 @@ impl ClientService {
 
     /// Like [`asking`](Self::asking), for a request that reads. A former leader that does not know its successor yet
     /// must not answer, because the session or the user's permissions may have ended since.
-    async fn reading(&self, principal: &Principal) -> Result<Asking, ServiceError> {
+    pub(super) async fn reading(&self, principal: &Principal) -> Result<Asking, ServiceError> {
         self.primary.tenure().await?;
         self.within_timeout(self.consensus.read_barrier()).await?;
         self.asking(principal).await
@@ -162,15 +173,15 @@ impl ClientService {
     }
 
     /// Returns a test whether a session is still valid. Peers with ended sessions are no longer online.
-    fn living(&self) -> impl Fn(SessionId) -> bool + use<> {
+    pub(super) fn living(&self) -> impl Fn(SessionId) -> bool + use<> {
         let (directory, now_ms) = (self.consensus.directory().clone(), self.consensus.time().now_ms);
         move |session| directory.identify(Actor::Session(session), now_ms).is_ok()
     }
 }
 
 /// A user who sends a request to the primary.
-struct Asking {
-    user: UserName,
-    session: SessionId,
+pub(super) struct Asking {
+    pub(super) user: UserName,
+    pub(super) session: SessionId,
     epoch: u64,
 }

@@ -112,8 +112,9 @@ impl ClientService {
             weight += users.len();
             let mut is_kept = false;
             for (user, _) in &users {
-                let theirs =
-                    devices.entry(user.clone()).or_insert_with(|| self.devices(&directory, user, owner));
+                let theirs = devices
+                    .entry(user.clone())
+                    .or_insert_with(|| self.devices(&directory, user, owner, images));
                 is_kept |= theirs.offers.contains(&image) && keeps(user);
             }
             let recipient = |(user, _): (UserName, _)| {
@@ -133,9 +134,31 @@ impl ClientService {
         page
     }
 
-    fn devices(&self, directory: &Directory, user: &UserName, owner: &UserName) -> Devices {
+    fn devices(
+        &self,
+        directory: &Directory,
+        user: &UserName,
+        owner: &UserName,
+        images: &[ImageId],
+    ) -> Devices {
         let now = self.began.elapsed();
-        let peers = self.presence.lock().of(user, now, |_| true);
+        let mut peers = self.presence.lock().of(user, now, |_| true);
+        let is_holder = user == owner || directory.keeps(user, owner);
+        let mut oldest_offer = None;
+        for peer in peers.iter_mut().filter(|peer| peer.offers.len() >= MAX_OFFERS) {
+            match self
+                .inventories
+                .lock()
+                .get(owner, peer.session, now)
+                .filter(|one| is_holder && one.is_complete)
+            {
+                Some(inventory) => {
+                    peer.offers.extend(images.iter().filter(|image| inventory.intact.contains(image)));
+                }
+                None => oldest_offer = oldest_offer.max(peer.offers.first().copied()),
+            }
+            peer.offers.sort();
+        }
         let mut offers: BTreeSet<ImageId> = peers.iter().flat_map(|peer| &peer.offers).copied().collect();
         if user == owner {
             offers.retain(|image| peers.iter().all(|peer| peer.offers.binary_search(image).is_ok()));
@@ -146,10 +169,9 @@ impl ClientService {
                 !offers.contains(image) && directory.owner_for_holder(user, *image) == Some(owner)
             });
         }
-        let full = peers.iter().filter(|peer| peer.offers.len() >= MAX_OFFERS);
         Devices {
             is_online: !peers.is_empty(),
-            oldest_offer: full.filter_map(|peer| peer.offers.first().copied()).max(),
+            oldest_offer,
             has_blocked: directory.has_blocked(user, owner),
             offers,
             obstacles,

@@ -11,7 +11,7 @@ use veil_client::Credential;
 use veil_directory::extension::device::ListedDevice;
 use veil_env::executor;
 use veil_types::one_line;
-use veil_user::{DeviceList, LockOutPlan, LoggedIn, short_id};
+use veil_user::{DeviceList, LockOutPlan, LoggedIn, Revocation, short_id};
 
 use super::{
     frame::{self, Tab},
@@ -106,7 +106,7 @@ pub struct Lost {
 }
 
 pub async fn lock_out(State(app): State<Arc<App>>, Json(lost): Json<Lost>) -> Result<Json<Value>, Problem> {
-    app.change(async move |me| {
+    app.change_or_queue(Some(Revocation::Device(Some(lost.device.clone()))), async move |me| {
         let devices = me.devices().await?;
         let lost = devices.others().find(|device| device.id.to_string() == lost.device);
         let lost = lost.ok_or_else(|| Problem::bad(text("account.no_device")))?;

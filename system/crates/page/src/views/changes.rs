@@ -9,7 +9,7 @@ use veil_directory::AskForViews;
 use veil_env::system_clock;
 use veil_peer::{Library, delete_images};
 use veil_types::ImageId;
-use veil_user::{Album, AlbumName, Focus, QueuedChange, Remaining, UserOrGroup};
+use veil_user::{Album, AlbumName, Focus, QueuedChange, Remaining, Revocation, UserOrGroup};
 
 use crate::{
     app::{App, Requested},
@@ -84,7 +84,7 @@ pub async fn revoke(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> 
         (!form.whom.is_empty()).then(|| form.whom.parse()).transpose().map_err(Problem::bad)?;
     let whom = from.as_ref().map_or_else(|| text("gallery.everybody").to_owned(), ToString::to_string);
     app.clone()
-        .change(async move |me| {
+        .change_or_queue(Some(Revocation::Views(form.images.clone(), from.clone())), async move |me| {
             // A grant that waits in the queue has to be taken back, too.
             app.submit(&me, Vec::new(), String::new()).await?;
             let changes = me.revocations(&form.images, from.as_ref()).await?;
@@ -116,7 +116,7 @@ pub async fn move_to_album(State(app): State<Arc<App>>, Json(form): Json<Selecte
 
 pub async fn delete(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> Answer {
     form.images.iter().for_each(|image| app.pictures.forget(*image));
-    app.change(async move |me| {
+    app.change_or_queue(Some(Revocation::Withdraw(form.images.clone())), async move |me| {
         let withdrawn = delete_images(&me, &form.images).await?;
         let key = if withdrawn > 0 { "gallery.deleted" } else { "for_me.deleted" };
         Ok(filled(key, &[("photos", &photos(form.images.len()))]))
@@ -131,7 +131,7 @@ pub struct Withdrawn {
 }
 
 pub async fn withdraw(State(app): State<Arc<App>>, Json(Withdrawn { image }): Json<Withdrawn>) -> Answer {
-    app.change(async move |me| {
+    app.change_or_queue(Some(Revocation::Withdraw(vec![image])), async move |me| {
         me.withdraw(image).await?;
         Library::of(&me.home, &me.user)?.forget_thumbnail(image)?;
         Ok(text("image.withdrawn").to_owned())

@@ -31,7 +31,13 @@ pub async fn show(State(app): State<Arc<App>>) -> Response {
 async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Problem> {
     let nodes = me.client.nodes();
     let answers = join_all(nodes.iter().map(|address| me.client.node(address).status(TIMEOUT))).await;
-    let waiting = me.queue().waiting()?;
+    let mut waiting = Vec::from_iter(
+        me.queue().waiting()?.iter().map(|one| (one.number, wanted(&one.change), one.since_ms)),
+    );
+    waiting.extend(
+        me.queue().revocations()?.iter().map(|one| (one.number, one.change.to_string(), one.since_ms)),
+    );
+    waiting.sort();
     Ok(html! {
         div.panel {
             h2 { (text("cluster.nodes")) }
@@ -58,7 +64,7 @@ async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Proble
         @if !waiting.is_empty() {
             div.panel {
                 h2 { (text("cluster.waiting")) }
-                ul.rows { @for one in &waiting { li { span { (wanted(&one.change)) small { (time(one.since_ms)) } } } } }
+                ul.rows { @for (_, change, since_ms) in &waiting { li { span { (change) small { (time(*since_ms)) } } } } }
             }
         }
         div.panel {

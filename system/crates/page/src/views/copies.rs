@@ -56,6 +56,9 @@ impl<'a> SecondCopies<'a> {
         let mut holders: Vec<_> = keepers.chain(devices).collect();
         let is_unchecked = holders.iter().any(|(_, seen)| seen.is_partial);
         holders.retain(|(_, seen)| self.copied.iter().any(|image| seen.images.contains(image)));
+        let is_verified =
+            |image| holders.iter().any(|(_, seen)| seen.is_verified() && seen.images.contains(image));
+        let are_verified = self.copied.iter().all(is_verified);
         let oldest_ms = holders.iter().map(|(_, seen)| seen.at_ms).min();
         holders.dedup_by_key(|(name, _)| *name);
         let (whom, count) = (listed(holders.iter().map(|(name, _)| name)), self.copied.len());
@@ -67,6 +70,7 @@ impl<'a> SecondCopies<'a> {
         html! {
             a.copies href="people#keepers" {
                 (filled(key, &[("whom", &whom), ("count", &count), ("all", &self.photos)]))
+                @if !are_verified { " · " (text("copies.unverified")) }
                 @if is_unchecked { " · " (text("copies.unchecked")) }
                 @if let Some(at_ms) = oldest_ms.filter(|at_ms| system_clock()().abs_diff(*at_ms) > STALE_MS) {
                     " · " (text("copies.last_seen")) " " (time(at_ms))

@@ -10,7 +10,7 @@ use serde_json::Value;
 use veil_directory::Listing;
 use veil_peer::{Item, Library};
 use veil_types::UserName;
-use veil_user::{LoggedIn, UserOrGroup, copies::Sighting};
+use veil_user::{LoggedIn, Revocation, UserOrGroup, copies::Sighting};
 
 use super::{
     copies::sightings,
@@ -74,6 +74,7 @@ fn state(seen: Option<&Sighting>, is_online: bool, own: &[Listing]) -> Markup {
         @if !is_online { (time(seen.at_ms)) }
         @else if seen.is_partial { (text("keepers.partial")) }
         @else if count < own.len() { (text("keepers.incomplete")) }
+        @else if count > 0 && !seen.is_verified() { (text("keepers.unverified")) }
     }
 }
 
@@ -166,7 +167,7 @@ pub struct Named {
 
 pub async fn keeper(State(app): State<Arc<App>>, Json(named): Json<Named>) -> Result<Json<Value>, Problem> {
     let whom: UserOrGroup = named.whom.trim().parse().map_err(Problem::bad)?;
-    app.change(async move |me| {
+    app.change_or_queue(named.remove.then(|| Revocation::Keeper(whom.clone())), async move |me| {
         me.set_keeper(&whom, !named.remove).await?;
         Ok(filled(if named.remove { "keepers.removed" } else { "keepers.added" }, &[("whom", &whom)]))
     })

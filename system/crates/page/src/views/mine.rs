@@ -72,7 +72,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         }
         @if let Some(progress) = app.news.returning() {
             p.note { label {
-                (filled("mine.returning", &[("here", &progress.here), ("total", &progress.total)])) " "
+                (filled("mine.returning", &[("here", &progress.here), ("total", &progress.total), ("folder", &library.folder().display())])) " "
                 progress value=(progress.here) max=(progress.total) {}
             } }
         }
@@ -88,6 +88,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         }
         (super::undelivered::notes(&app.news.stuck()))
         (super::account::recovery_reminder(&app, &me).await)
+        (super::deleted::link(&app, &me).await)
         @if sections.is_empty() {
             (nothing_yet(Icon::PHOTO, text("mine.none"), text("mine.advice"), &html! {
                 button.primary type="button" data-choose="photos" { (text("mine.choose_photos")) }

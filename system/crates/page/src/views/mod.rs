@@ -7,6 +7,7 @@ pub(super) mod choice;
 pub(super) mod cluster;
 pub(super) mod contacts;
 mod copies;
+pub(super) mod deleted;
 mod dialogs;
 pub(crate) mod entrance;
 pub(super) mod for_me;

@@ -13,7 +13,7 @@ use veil_directory::{
     AnswerJoin, AskToJoin, Block, MAX_VIEWS, Membership, RemoveMember, Role, SetRole, Unblock,
 };
 use veil_types::{GroupName, UserName};
-use veil_user::{Focus, LoggedIn, UserOrGroup};
+use veil_user::{Focus, LoggedIn, Revocation, UserOrGroup};
 
 use super::{
     contacts::contacts,
@@ -194,7 +194,8 @@ pub struct OneGroup {
 
 pub async fn group(State(app): State<Arc<App>>, Json(asked): Json<OneGroup>) -> Result<Json<Value>, Problem> {
     let group = GroupName::typed(&asked.group).map_err(Problem::bad)?;
-    app.change(move |me| change_group(me, group, asked.what)).await
+    let later = matches!(asked.what, WithGroup::Leave).then(|| Revocation::Leave(group.clone()));
+    app.change_or_queue(later, move |me| change_group(me, group, asked.what)).await
 }
 
 async fn change_group(me: LoggedIn, group: GroupName, what: WithGroup) -> Result<String, Problem> {
@@ -241,7 +242,12 @@ pub async fn member(
     State(app): State<Arc<App>>,
     Json(asked): Json<OneMember>,
 ) -> Result<Json<Value>, Problem> {
-    app.change(move |me| change_member(me, asked)).await
+    let later = match asked.what {
+        WithMember::Remove => Some(Revocation::Member(asked.group.clone(), asked.user.clone())),
+        WithMember::Member => Some(Revocation::Admin(asked.group.clone(), asked.user.clone())),
+        _ => None,
+    };
+    app.change_or_queue(later, move |me| change_member(me, asked)).await
 }
 
 async fn change_member(me: LoggedIn, asked: OneMember) -> Result<String, Problem> {
@@ -308,7 +314,8 @@ pub struct OneUser {
 
 pub async fn block(State(app): State<Arc<App>>, Json(asked): Json<OneUser>) -> Result<Json<Value>, Problem> {
     let user = UserName::typed(&asked.user).map_err(Problem::bad)?;
-    app.change(move |me| change_block(me, user, asked.what)).await
+    let later = matches!(asked.what, WithUser::Block).then(|| Revocation::Block(user.clone()));
+    app.change_or_queue(later, move |me| change_block(me, user, asked.what)).await
 }
 
 async fn change_block(me: LoggedIn, blocked: UserName, what: WithUser) -> Result<String, Problem> {

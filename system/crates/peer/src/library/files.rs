@@ -11,7 +11,7 @@ use veil_env::FileError;
 use veil_types::{ImageId, UserName};
 use veil_user::{Reading, UserError, removed};
 
-use super::Library;
+use super::{Library, trash::Trash};
 use crate::transfer::image_in;
 
 /// How long to wait for a file that another program is changing.
@@ -50,12 +50,21 @@ impl Library {
     }
 
     /// Deletes the sealed files of these images, their previews, and the originals that were kept. The peer does not
-    /// fetch them again by itself.
+    /// fetch them again by itself, unless it keeps them for their owner.
     ///
     /// # Errors
     /// If a file cannot be deleted.
     pub fn delete(&self, images: &[ImageId]) -> Result<(), UserError> {
         let images: BTreeSet<ImageId> = images.iter().copied().collect();
+        Trash::of(self).erase(|image, _| images.contains(&image))?;
+        for image in &images {
+            removed(&self.record_file(*image), |path| fs::remove_file(path))?;
+        }
+        self.delete_visible(images)
+    }
+
+    /// The same, but what a keeper holds for the owner of a deleted image stays.
+    pub(crate) fn delete_visible(&self, images: BTreeSet<ImageId>) -> Result<(), UserError> {
         let fetched =
             images.iter().filter_map(|image| Some((*image, self.fetched_thumbnails().find(*image)?)));
         for (image, path) in self.all_files()?.into_iter().chain(self.originals()).chain(fetched) {

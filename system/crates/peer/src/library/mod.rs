@@ -1,7 +1,7 @@
 //! The library: a folder with a user's sealed images, their own and those of others.
 //!
 //! Only the files count. They can be added, renamed or deleted at any time, even while the peer runs. Everything else
-//! that the peer knows is in the hidden folder `.veil`, and can be restored from the files.
+//! that the peer knows is in the hidden folder `.veil`.
 
 mod bell;
 pub(super) mod database;
@@ -9,10 +9,12 @@ mod fetched_thumbnails;
 pub(super) mod files;
 mod index;
 mod originals;
+mod records;
 mod scan;
 pub(super) mod store;
 mod thumbnails;
-mod verify;
+pub(super) mod trash;
+pub(super) mod verify;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,7 +39,7 @@ use veil_env::{
     files::{Existing, LockFile, Readers, TemporaryFile, check_folder_version},
 };
 use veil_types::{ImageId, UserName};
-use veil_user::{Home, UserError};
+use veil_user::{CopyError, Home, UserError};
 
 use crate::{
     LIBRARY_FORMAT,
@@ -237,12 +239,15 @@ impl Library {
         Ok(names)
     }
 
-    /// The file in which an earlier attempt has begun to store an image. The image may have had another title then.
-    pub(crate) fn begun(&self, image: ImageId) -> Option<PathBuf> {
+    /// The files in which earlier attempts have begun to store images. An image may have had another title then.
+    pub(crate) fn all_begun(&self) -> BTreeMap<ImageId, PathBuf> {
         // If the folder cannot be read, nothing can be fetched into it either.
-        let mut names = self.partial().unwrap_or_default().into_iter();
-        let found = names.find(|name| name.to_str().and_then(image_in) == Some(image));
-        found.map(|name| self.folder.join(name))
+        let names = self.partial().unwrap_or_default().into_iter().rev();
+        names.filter_map(|name| Some((image_in(name.to_str()?)?, self.folder.join(name)))).collect()
+    }
+
+    pub(crate) fn begun(&self, image: ImageId) -> Option<PathBuf> {
+        self.all_begun().remove(&image)
     }
 
     /// Deletes what earlier attempts have fetched of an image that is not complete.
@@ -317,10 +322,9 @@ impl Library {
         scan.update(&self.folder, |image| self.manifest_file(image))
     }
 
-    /// Whether it can now be told what a file contains.
-    pub(crate) fn is_readable(&self, path: &Path) -> bool {
-        let read = |found| scan::read_item(path, Stamp::of(&found), |image| self.manifest_file(image));
-        fs::metadata(path).is_ok_and(|found| read(found).is_ok())
+    /// What a file contains; `None` if that is no sealed image.
+    pub(crate) fn read_item(&self, path: &Path) -> Result<Option<Item>, CopyError> {
+        scan::read_item(path, Stamp::of(&fs::metadata(path)?), |image| self.manifest_file(image))
     }
 
     pub(crate) fn index(&self) -> Index {

@@ -6,6 +6,7 @@ use std::{
     io::ErrorKind,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -67,13 +68,16 @@ impl Item {
 /// What is known about the files of a folder.
 #[derive(Debug, Clone, Default)]
 pub struct Scan {
-    items: HashMap<PathBuf, Item>,
+    /// Shared, because each look at the folder works on a copy.
+    items: HashMap<PathBuf, Arc<Item>>,
     /// Other pictures than sealed images, so that they are not read again.
     others: HashMap<PathBuf, Stamp>,
     /// Files that could not be read, which says nothing about their content.
     unread: HashSet<PathBuf>,
     /// The files of each image.
     paths: HashMap<ImageId, Vec<PathBuf>>,
+    /// The size of each owner's files, bytes.
+    bytes: HashMap<UserName, u64>,
 }
 
 /// What has changed since the last look.
@@ -115,22 +119,42 @@ impl Stamp {
 impl Scan {
     /// Continues with what was known before.
     pub fn of(items: impl IntoIterator<Item = Item>) -> Self {
-        let items = items.into_iter().map(|item| (item.path.clone(), item)).collect();
-        let mut scan = Self { items, ..Self::default() };
-        scan.sort_by_image();
+        let mut scan = Self::default();
+        items.into_iter().for_each(|item| scan.insert(item));
         scan
     }
 
-    fn sort_by_image(&mut self) {
-        self.paths.clear();
-        for item in self.items.values() {
-            self.paths.entry(item.image).or_default().push(item.path.clone());
-        }
+    /// Adds a file, or replaces what was known of it.
+    pub fn insert(&mut self, item: Item) {
+        self.remove(&item.path);
+        self.others.remove(&item.path);
+        self.paths.entry(item.image).or_insert_with(|| Vec::with_capacity(1)).push(item.path.clone());
+        *self.bytes.entry(item.owner.clone()).or_default() += item.bytes();
+        self.items.insert(item.path.clone(), Arc::new(item));
+    }
+
+    fn remove(&mut self, path: &Path) -> Option<PathBuf> {
+        let (path, item) = self.items.remove_entry(path)?;
+        let mut copies = self.paths.remove(&item.image).unwrap_or_default();
+        copies.retain(|other| *other != path);
+        self.paths.extend((!copies.is_empty()).then_some((item.image, copies)));
+        self.bytes.entry(item.owner.clone()).and_modify(|bytes| *bytes -= item.bytes());
+        Some(path)
+    }
+
+    /// The size of an owner's files, bytes.
+    pub fn bytes_of(&self, owner: &UserName) -> u64 {
+        self.bytes.get(owner).copied().unwrap_or(0)
+    }
+
+    /// Whether a file was read, and holds no sealed image.
+    pub fn is_other(&self, path: &Path) -> bool {
+        self.others.contains_key(path)
     }
 
     /// The files with an image.
     pub fn copies(&self, image: ImageId) -> impl Iterator<Item = &Item> {
-        self.paths.get(&image).into_iter().flatten().filter_map(|path| self.items.get(path))
+        self.paths.get(&image).into_iter().flatten().filter_map(|path| self.items.get(path)).map(Arc::as_ref)
     }
 
     /// The files that could not be read.
@@ -139,11 +163,11 @@ impl Scan {
     }
 
     pub fn items(&self) -> impl Iterator<Item = &Item> {
-        self.items.values()
+        self.items.values().map(Arc::as_ref)
     }
 
     pub fn get_mut(&mut self, path: &Path) -> Option<&mut Item> {
-        self.items.get_mut(path)
+        self.items.get_mut(path).map(Arc::make_mut)
     }
 
     /// Looks at all files of the folder. `manifest_file` tells where the manifest of a fetched image is.
@@ -169,13 +193,12 @@ impl Scan {
                     // It does not depend on the permission block, which changes from time to time.
                     item.manifest =
                         item.manifest.or_else(|| known.filter(|known| known.image == item.image)?.manifest);
-                    self.items.insert(path.clone(), item);
-                    self.others.remove(path);
+                    self.insert(item);
                     changes.new.push(path.clone());
                 }
                 Ok(Some((stamp, None))) => {
                     self.others.insert(path.clone(), stamp);
-                    changes.gone.extend(self.items.remove(path).map(|item| item.path));
+                    changes.gone.extend(self.remove(path));
                 }
                 Err(error) => {
                     if !unread.contains(path)
@@ -191,16 +214,8 @@ impl Scan {
         let is_there =
             |path: &Path| found.binary_search_by(|other| other.as_os_str().cmp(path.as_os_str())).is_ok();
         self.others.retain(|path, _| is_there(path));
-        self.items.retain(|path, _| {
-            let there = is_there(path);
-            if !there {
-                changes.gone.push(path.clone());
-            }
-            there
-        });
-        if !changes.is_empty() {
-            self.sort_by_image();
-        }
+        let gone = Vec::from_iter(self.items.keys().filter(|path| !is_there(path)).cloned());
+        changes.gone.extend(gone.iter().filter_map(|path| self.remove(path)));
         Ok(changes)
     }
 }

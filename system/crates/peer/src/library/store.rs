@@ -1,11 +1,14 @@
 //! Puts images that the user has just sealed into the library.
 
-use veil_client::Sealed;
-use veil_env::FileError;
-use veil_types::ImageId;
-use veil_user::{LoggedIn, UserError};
+use std::fs::{self, DirEntry};
 
-use crate::{Audience, Library, reserve::Room};
+use veil_client::Sealed;
+use veil_env::{FileError, os_error::with_causes};
+use veil_types::ImageId;
+use veil_user::{LoggedIn, Reading, UserError, removed};
+
+use super::trash::Trash;
+use crate::{Audience, Library, about_file, reserve::Room};
 
 /// What is kept in addition to the sealed file of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -76,12 +79,41 @@ pub fn store_sealed(
     problems.into_iter().flatten().collect()
 }
 
+/// Copies the files into the library that were sealed on this device before it had one, if they are still where they were.
+pub fn adopt_outputs(me: &LoggedIn, library: &Library) {
+    let links = Vec::from_iter(fs::read_dir(me.outputs()).into_iter().flatten().flatten());
+    if links.is_empty() {
+        return;
+    }
+    let (journal, here) = (me.journal(), library.files().unwrap_or_default());
+    let receipts = journal.receipts().unwrap_or_default();
+    let adopt = |link: &DirEntry| -> Result<(), UserError> {
+        let path = link.path();
+        if let Some((image, _)) = path.is_file().then(|| about_file(&path)).flatten()
+            && link.file_name() == *image.to_string()
+            && !here.contains_key(&image)
+            && !journal.is_withdrawn(image, None)
+        {
+            let sealed = Reading::open(&path, me.timeout)?.bytes()?;
+            let _room = library.room_for(sealed.len())?;
+            library.put(image, receipts.get(&image).map_or("", |receipt| &receipt.title), &sealed)?;
+        }
+        Ok(removed(&path, |path| fs::remove_file(path))?)
+    };
+    if let Err(error) = links.iter().try_for_each(adopt) {
+        veil_env::warn!("photos that you sealed earlier are not in the library: {}", with_causes(&error));
+    }
+}
+
 impl Library {
     /// Claims space for a photo before it is sealed. Afterwards, refusing its file would lose the only copy.
     #[doc(hidden)]
     pub fn room_to_seal(&self, photo: &[u8]) -> Result<Room, UserError> {
         // An estimate for the standard cover, with a thumbnail and the original.
-        Ok(self.room_for((1 << 20) + 6 * photo.len())?)
+        let bytes = (1 << 20) + 6 * photo.len();
+        Ok(self
+            .room_for(bytes)
+            .or_else(|_| Trash::of(self).make_room(None, bytes as u64).and_then(|()| self.room_for(bytes)))?)
     }
 
     /// Claims space for so many bytes.

@@ -136,8 +136,8 @@ fn a_file_that_cannot_be_read_for_a_while_is_read_again() {
     // Permissions would not stop root.
     fs::create_dir_all(library.manifest_file(IMAGE)).unwrap();
     assert!(library.update(&mut scan).unwrap().is_empty());
-    assert_eq!((scan.unread(), library.is_readable(&path)), (vec![path.clone()], false));
+    assert_eq!((scan.unread(), library.read_item(&path).is_ok()), (vec![path.clone()], false));
     fs::remove_dir(library.manifest_file(IMAGE)).unwrap();
-    assert!(library.is_readable(&path));
+    assert!(library.read_item(&path).is_ok());
     assert_eq!(library.update(&mut scan).unwrap().new, [path]);
 }

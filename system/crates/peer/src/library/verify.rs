@@ -1,6 +1,7 @@
 //! Finds an intact copy of an image. That a file names an image does not show that anybody can open it.
 
 use std::{
+    fmt::Display,
     fs,
     path::{Path, PathBuf},
     time::Duration,
@@ -52,11 +53,17 @@ fn is_intact(path: &Path, image: ImageId, cluster: &PublicKey, timeout: Duration
         Err(CopyError::Seal(error))
             if !matches!(error, SealError::Picture(StegoError::NewerVersion { .. })) =>
         {
-            let aside = path.with_added_extension("damaged");
-            fs::rename(path, &aside).map_err(FileError::at(path))?;
-            veil_env::warn!("{} is damaged and now called {}: {error}", shown(path), shown(&aside));
+            set_aside(path, &error)?;
             Ok(false)
         }
         Err(reason) => Err(UserError::NotRead { path: path.to_owned(), reason }),
     }
+}
+
+/// Gives a damaged file the further ending `.damaged`, so that its image counts as missing.
+pub fn set_aside(path: &Path, why: &dyn Display) -> Result<(), FileError> {
+    let aside = path.with_added_extension("damaged");
+    fs::rename(path, &aside).map_err(FileError::at(path))?;
+    veil_env::warn!("{} is damaged and now called {}: {why}", shown(path), shown(&aside));
+    Ok(())
 }

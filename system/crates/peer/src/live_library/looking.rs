@@ -2,16 +2,18 @@
 
 use std::{fs, future::pending, time::Duration};
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use veil_env::os_error::with_causes;
 
-use super::{LiveLibrary, off_thread};
+use super::{LiveLibrary, off_thread, rested};
 use crate::{PeerError, library::Stamp, notices::Notices};
 
 /// How often the folder itself is checked, and the files that could not be read.
 const GLANCE: Duration = Duration::from_secs(2);
 /// How often all files are checked without a sign of a change. Network drives give none for a file that is overwritten.
 const LOOK: Duration = Duration::from_secs(120);
+/// The longest pause after a look, for each file.
+const REST_PER_FILE: Duration = Duration::from_micros(100);
 
 impl LiveLibrary {
     /// Checks the files when the bell rings, when something seems to have changed, and from time to time. Returns if the
@@ -45,11 +47,14 @@ impl LiveLibrary {
                 continue;
             }
             notices.renew();
+            let begun = Instant::now();
             let problem = self.look().await.err().map(|error| with_causes(&error));
             if let Some(problem) = problem.as_ref().filter(|_| problem != told) {
                 veil_env::warn!("the library cannot be read: {problem}");
             }
             (seen, looked, told) = (folder.filter(|_| problem.is_none()), Instant::now(), problem);
+            // In a small library, the time is that of a sync, and viewers wait for a file that was just sealed.
+            sleep_until(rested(begun).min(looked + REST_PER_FILE * self.len() as u32)).await;
         }
     }
 
@@ -58,9 +63,10 @@ impl LiveLibrary {
         let inner = self.0.clone();
         off_thread(move || {
             inner.library.check_present()?;
+            inner.save();
             let folder = fs::metadata(inner.library.folder()).ok().map(|found| Stamp::of(&found));
             let unread = inner.scan.lock().unread();
-            Ok((folder, unread.iter().any(|path| inner.library.is_readable(path))))
+            Ok((folder, unread.iter().any(|path| inner.library.read_item(path).is_ok())))
         })
         .await?
     }

@@ -5,7 +5,6 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::time::timeout;
 use veil_crypto::identity::{KeyPair, PublicKey};
-use veil_env::executor::spawn_blocking;
 use veil_types::{ImageId, UserName, shown};
 use veil_user::{CopyError, Reading};
 
@@ -67,7 +66,7 @@ impl Inner {
     }
 
     /// Signs the manifest of an own image, if the file contains what the cluster has on record.
-    fn sign(self: &Arc<Self>, item: &Item, key: &KeyPair) -> Result<Holding, HoldingError> {
+    fn sign(&self, item: &Item, key: &KeyPair) -> Result<Holding, HoldingError> {
         let sealed = Reading::open(&item.path, LOCKED)?.read()?;
         if sealed.block.verify(&self.cluster).map_err(CopyError::from)?.image != item.image {
             return Err(HoldingError::OtherFile);
@@ -77,9 +76,7 @@ impl Inner {
         if let Some(known) = self.scan.lock().get_mut(&item.path) {
             known.manifest = signed.manifest;
         }
-        let inner = self.clone();
-        // There is no need to wait for this.
-        drop(spawn_blocking(move || inner.index.lock().write(&[signed], &[])));
+        self.unsaved.lock().push(signed);
         Ok(holding)
     }
 
@@ -108,7 +105,13 @@ impl Inner {
         let ticket = Permit { caller, image, ticket: permit }.for_file(&self.cluster, (self.clock)())?;
         self.find_or_wait(image, &ticket.owner).await.ok_or(TransferRefusal::NotHeld)?;
         let inner = self.clone();
-        off_thread(move || inner.open(image, &ticket.owner)).await.map_err(|_| TransferRefusal::Unreadable)?
+        let opened = off_thread(move || inner.open(image, &ticket.owner))
+            .await
+            .map_err(|_| TransferRefusal::Unreadable)?;
+        if opened.is_err() && self.unverified.lock().insert(image) {
+            self.changes.send_modify(|count| *count += 1);
+        }
+        opened
     }
 }
 

@@ -61,6 +61,8 @@ pub struct Arrivals {
     /// Since when some images of strangers have been left out for lack of space.
     crowded: Mutex<Option<Instant>>,
     places: Semaphore,
+    /// Each change of a file takes a thread.
+    refreshing: Semaphore,
     places_for_strangers: Semaphore,
     room_for_strangers: Arc<Semaphore>,
 }
@@ -84,6 +86,7 @@ impl Arrivals {
             left_out: Mutex::default(),
             crowded: Mutex::default(),
             places: Semaphore::new(AT_ONCE),
+            refreshing: Semaphore::new(AT_ONCE),
             places_for_strangers: Semaphore::new(OF_STRANGERS_AT_ONCE),
             room_for_strangers: Arc::new(Semaphore::new(STRANGERS_AWAITED)),
         }
@@ -156,7 +159,7 @@ impl Arrivals {
         // The file has the permissions from before the transfer. Changes of the permissions in the meantime could not
         // be written, because there was no file yet.
         if self.live_library.find(image).is_some() {
-            self.refresh(image).await;
+            Box::pin(self.refresh(image)).await;
         }
     }
 
@@ -177,6 +180,7 @@ impl Arrivals {
 
     /// Writes the current permissions into the user's copies of an image.
     pub async fn refresh(&self, image: ImageId) {
+        let _place = self.refreshing.acquire().await;
         // The image may be withdrawn.
         let Ok(block) = self.downloads.client.block(image).await else { return };
         if let Err(error) = self.live_library.replace_block(image, block).await {
@@ -199,9 +203,10 @@ impl Arrivals {
         loop {
             let is_strangers = self.is_stranger(&subject.owner);
             let [for_strangers, place] = self.place(is_strangers).await;
-            if self.live_library.find(image).is_some() {
+            if self.live_library.find(image).is_some() || Box::pin(self.untrash(image)).await {
                 return None;
             }
+            self.live_library.clear_name(&path);
             // The user was told when it was first refused.
             if self.exceeded_quota(&subject).is_some() {
                 return None;
@@ -227,7 +232,6 @@ impl Arrivals {
             let library = Some(self.live_library.library());
             let fetching = self.downloads.download(image, path.clone(), library, &mut on_progress);
             let fetched = timeout(TURN, fetching).await;
-            drop(place);
             let mut obstacle = None;
             if let Ok(Err(error)) = &fetched {
                 if let Some(limit) = self.exceeded_quota(&subject) {
@@ -254,12 +258,18 @@ impl Arrivals {
             match fetched {
                 Ok(Ok(Downloaded { path, bytes, from })) => {
                     let took = began.elapsed();
-                    self.look_for(image).await;
+                    if Box::pin(self.live_library.add(path.clone(), true)).await.is_err() {
+                        self.look_for(image).await;
+                    }
                     let from = from.into_iter().map(|(user, address, _)| (user, address)).collect();
                     return Some(Event::Arrived { subject, path, bytes, took, from });
                 }
                 Ok(Err(error)) if error.is_final() => {
-                    let is_here = self.look_for(image).await;
+                    let is_here = if error.is_refusal() {
+                        self.live_library.find(image).is_some()
+                    } else {
+                        self.look_for(image).await
+                    };
                     if error.is_refusal() {
                         self.obstacles.clear(image);
                         self.discard(image).await;
@@ -288,13 +298,19 @@ impl Arrivals {
                 Err(_) => veil_env::debug!("{subject}: it is another one's turn after {TURN:?}"),
             }
             // Not earlier: a new file only counts for the next stranger's image once the library was looked at.
-            drop(for_strangers);
+            drop([for_strangers, place]);
             if gained.bytes() >= ENOUGH {
                 pause = FIRST_PAUSE;
             }
             self.awaited.pause(image, pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
         }
+    }
+
+    /// Takes an image out of the trash, because the directory lists it again. Returns whether it is in the library now.
+    async fn untrash(&self, image: ImageId) -> bool {
+        let Ok(Some(path)) = self.live_library.trash().take_out(image) else { return false };
+        self.live_library.add(path, false).await.is_ok() && self.live_library.find(image).is_some()
     }
 
     /// The quota in bytes, if an image is known to exceed it. Its owner is told.

@@ -73,8 +73,11 @@ impl Awaited {
         let Some(noted) = images.get_mut(&image) else { return };
         if replace(&mut noted.is_missed, is_missed) && !is_missed {
             let owner = noted.owner.clone();
-            let others = images.values().filter(|other| other.is_missed && other.owner == owner);
-            others.for_each(|other| other.hurry.notify_one());
+            for other in images.values_mut().filter(|other| other.is_missed && other.owner == owner) {
+                // Otherwise each of them would wake all the others again.
+                other.is_missed = false;
+                other.hurry.notify_one();
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! Fetches sealed images from other users' peers.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::PathBuf,
     pin::pin,
@@ -40,7 +41,7 @@ use crate::{
     addresses::of_one,
     bans::{BAN, Bans},
     lan::Lan,
-    live_library::off_thread,
+    live_library::{off_thread, rested},
     own_key::OwnKey,
     transfer::{
         BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, PartialError, Source,
@@ -72,7 +73,29 @@ pub struct Downloads {
     /// `None` unless images are fetched automatically.
     pub(crate) quota: Option<Arc<Quota>>,
     bans: Arc<Bans>,
+    begun: Arc<Mutex<Option<Begun>>>,
     on_event: OnEvent,
+}
+
+/// The incomplete files of a library. Finding them takes a look at all its names, so that is not done for each image.
+struct Begun {
+    folder: PathBuf,
+    files: BTreeMap<ImageId, PathBuf>,
+    valid_until: Instant,
+}
+
+impl Begun {
+    /// The file in which an image was begun, or else is begun now.
+    fn path(known: &mut Option<Self>, library: &Library, image: ImageId, new: PathBuf) -> PathBuf {
+        let now = Instant::now();
+        known.take_if(|known| known.valid_until <= now || known.folder != library.folder());
+        let read = || Self {
+            folder: library.folder().to_owned(),
+            files: library.all_begun(),
+            valid_until: rested(now),
+        };
+        known.get_or_insert_with(read).files.entry(image).or_insert(new).clone()
+    }
 }
 
 /// An image that was fetched.
@@ -115,6 +138,7 @@ impl Downloads {
             reversal,
             quota: None,
             bans,
+            begun: Arc::default(),
             on_event,
         }
     }
@@ -153,6 +177,7 @@ impl Downloads {
             reversal: None,
             quota: None,
             bans,
+            begun: Arc::default(),
             on_event,
         }
     }
@@ -227,7 +252,10 @@ impl Downloads {
         block.verify(&self.cluster)?;
         let path = match library.cloned() {
             // Otherwise, owners who change the title could fill the disk with incomplete files.
-            Some(library) => off_thread(move || library.begun(image)).await.ok().flatten().unwrap_or(path),
+            Some(library) => {
+                let (begun, new) = (self.begun.clone(), path.clone());
+                off_thread(move || Begun::path(&mut begun.lock(), &library, image, new)).await.unwrap_or(path)
+            }
             None => path,
         };
         library.map_or(Ok(()), Library::check_present).map_err(UserError::from)?;

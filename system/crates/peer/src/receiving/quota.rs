@@ -32,11 +32,20 @@ impl Quota {
     pub fn admit(&self, image: ImageId, owner: &UserName, length: u64) -> bool {
         let mut reserved = self.reserved.lock();
         reserved.remove(&image);
-        let stored = self.library.bytes_of(owner, |other| !reserved.contains_key(&other));
+        let stored = self.library.bytes_of(owner, reserved.keys().copied());
         let arriving: u64 = reserved.values().filter(|(of, _)| of == owner).map(|(_, bytes)| bytes).sum();
         let fits = stored + arriving + length <= self.limit;
         let mut refused = self.refused.lock();
         if fits {
+            let mut trash = self.library.trash();
+            // Deleted images count too, but give way.
+            let shrunk = trash.shrink(Some(owner), self.limit - stored - arriving - length);
+            if let Err(error) = shrunk.and_then(|()| trash.make_room(Some(owner), length)) {
+                veil_env::warn!(
+                    "a deleted image cannot be erased: {}",
+                    veil_env::os_error::with_causes(&error)
+                );
+            }
             reserved.insert(image, (owner.clone(), length));
             refused.remove(&image);
         } else {

@@ -4,22 +4,23 @@
 //! difference. Slow actions run beside the loop.
 
 mod deletions;
+mod inventory;
 mod observe;
 mod plan;
+mod scrub;
 mod survey;
 mod suspicion;
 
-use std::{convert::Infallible, fs, time::Duration};
+use std::{convert::Infallible, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, mpsc, watch},
     task::JoinSet,
-    time::{sleep, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use veil_env::{os_error::with_causes, system_clock};
-use veil_types::ImageId;
-use veil_user::{UserError, removed};
+use veil_user::UserError;
 use veil_wire::client::{Leadership, rendezvous::Obstacle};
 
 use self::{
@@ -32,8 +33,8 @@ pub use self::{
     survey::{Policy, Surveyor},
 };
 use crate::{
-    Accept, Event, OnEvent, PeerError, Subject,
-    live_library::off_thread,
+    Accept, Event, OnEvent, Subject,
+    live_library::{off_thread, rested},
     sharing::{answers::Answers, outbox::keep_delivering},
 };
 
@@ -50,6 +51,8 @@ pub struct Reconciler<'a> {
     on_returning: &'a (dyn Fn(Returning) + Send + Sync),
     suspicion: Suspicion,
     journal_due: Notify,
+    /// Notified when a keeper or another device reports other copies.
+    pub copies_changed: Notify,
     leadership: Mutex<watch::Receiver<Leadership>>,
 }
 
@@ -64,6 +67,7 @@ impl<'a> Reconciler<'a> {
             leadership: Mutex::new(surveyor.me.client.leadership()),
             suspicion: Suspicion::default(),
             journal_due: Notify::new(),
+            copies_changed: Notify::new(),
             surveyor,
             on_event,
             on_returning,
@@ -75,6 +79,7 @@ impl<'a> Reconciler<'a> {
         tokio::select! {
             () = self.reconcile() => {}
             never = self.update_directory() => match never {},
+            never = inventory::keep_reporting(&self.surveyor, &self.suspicion) => match never {},
         }
     }
 
@@ -92,17 +97,27 @@ impl<'a> Reconciler<'a> {
         // Dropped together with this future.
         let mut tasks = JoinSet::new();
         let steps = async {
+            let mut next_look = Instant::now();
             loop {
+                let changed = async {
+                    sleep_until(next_look).await;
+                    changes.changed().await
+                };
                 let observation = tokio::select! {
                     Some(observation) = observed.recv() => observation,
-                    _ = changes.changed() => Observation::LibraryChanged,
+                    _ = changed => Observation::LibraryChanged,
                 };
+                let (begun, is_change) = (Instant::now(), matches!(observation, Observation::LibraryChanged));
                 self.step(&mut planner, observation, &mut tasks).await;
+                if is_change {
+                    next_look = rested(begun);
+                }
             }
         };
         tokio::select! {
             () = observer.run() => {}
             () = steps => {}
+            never = observer.follow_copies(&self.copies_changed) => match never {},
         }
     }
 
@@ -149,11 +164,6 @@ impl<'a> Reconciler<'a> {
                     }
                 });
             }
-            Action::Remove(images) => {
-                if let Err(error) = self.remove(images).await {
-                    veil_env::warn!("images that their owners have deleted stay: {}", with_causes(&error));
-                }
-            }
             Action::Prune { wanted, viewable } => {
                 arrivals.forget_all_but(&wanted);
                 let thumbnails = library.fetched_thumbnails();
@@ -175,19 +185,6 @@ impl<'a> Reconciler<'a> {
             arrivals.obstacles.set(&subject, obstacle);
             self.on_event.call(Event::NotAccepted { subject });
         }
-    }
-
-    async fn remove(&self, images: Vec<ImageId>) -> Result<(), PeerError> {
-        let library = self.surveyor.library.library().clone();
-        off_thread(move || {
-            // A manifest without a file would mean that the user does not want the image, should a restore bring it back.
-            for image in &images {
-                removed(&library.manifest_file(*image), |path| fs::remove_file(path))?;
-            }
-            library.delete(&images)
-        })
-        .await??;
-        self.surveyor.library.look().await
     }
 
     /// Gives the directory what it lacks from this device: first what a restore has lost, then newer changes.

@@ -9,13 +9,14 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{
-    sync::{mpsc, watch},
-    time::{Instant, sleep},
+    sync::{Notify, mpsc, watch},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use veil_client::ClientError;
 use veil_directory::{InboxPage, Notice, Refusal};
 use veil_env::os_error::with_causes;
 use veil_types::{ImageId, UserName};
+use veil_user::UserError;
 use veil_wire::client::{Leadership, OnlinePeer};
 
 use super::{
@@ -23,7 +24,12 @@ use super::{
     survey::{Surveyor, entry},
     suspicion::Suspicion,
 };
-use crate::{Accept, Event, OnEvent, Subject, receiving::accept::Granted, sharing::answers::Answers};
+use crate::{
+    Accept, Event, OnEvent, Subject,
+    live_library::rested,
+    receiving::{accept::Granted, awaited::LONGEST_PAUSE},
+    sharing::answers::Answers,
+};
 
 /// The pause after the cluster did not answer.
 const RETRY: Duration = Duration::from_secs(1);
@@ -174,6 +180,47 @@ impl Observer<'_> {
             }
             sleep(POLL_KEPT).await;
         }
+    }
+
+    /// Follows what keepers and other devices report of the user's images, after each `hint` and ever more rarely.
+    pub async fn follow_copies(&self, hint: &Notify) -> Infallible {
+        let (mut pause, mut offered, mut told) = (RETRY, BTreeSet::new(), Vec::new());
+        loop {
+            let _ = timeout(pause, hint.notified()).await;
+            pause = LONGEST_PAUSE.min(2 * pause);
+            let begun = Instant::now();
+            if let Err(error) = Box::pin(self.read_copies(&mut offered, &mut told)).await {
+                veil_env::debug!("cannot look for second copies: {}", with_causes(&error));
+                pause = POLL_DEVICES;
+            }
+            sleep_until(rested(begun)).await;
+        }
+    }
+
+    /// Passes on the images that are missing here and held elsewhere, unless they were `offered` before.
+    async fn read_copies(
+        &self,
+        offered: &mut BTreeSet<ImageId>,
+        told: &mut Vec<String>,
+    ) -> Result<(), UserError> {
+        let Surveyor { me, library, .. } = self.surveyor;
+        let lines = me.recover_from_keepers().await?;
+        lines.iter().filter(|line| !told.contains(line)).for_each(|line| veil_env::warn!("{line}"));
+        *told = lines;
+        let copies = me.look_for_copies().await?;
+        let held =
+            copies.keepers.into_values().chain(copies.devices.into_values()).flat_map(|seen| seen.images);
+        let missing = &BTreeSet::from_iter(held) - &library.images();
+        offered.retain(|image| missing.contains(image));
+        if missing.len() > offered.len() {
+            let mut own = me.own_images().await?;
+            own.retain(|line| missing.contains(&line.image) && offered.insert(line.image));
+            self.send(Observation::Offered(
+                own.into_iter().rev().map(|line| entry(line, Role::Owner)).collect(),
+            ))
+            .await;
+        }
+        Ok(())
     }
 
     async fn follow_devices(&self) -> Result<Infallible, ClientError> {

@@ -34,8 +34,6 @@ pub struct Survey {
     pub wanted: Vec<Entry>,
     /// The views left of each listed image; `None` for the user's own.
     pub views: BTreeMap<ImageId, Option<u32>>,
-    /// Kept images whose deletion is proven.
-    pub deleted: Vec<ImageId>,
 }
 
 /// What a peer has learned. Surveys alone are sufficient; the others make it react sooner.
@@ -73,7 +71,6 @@ pub enum Action {
     Forget(ImageId),
     /// Writes the current permissions into files.
     Refresh(Vec<ImageId>),
-    Remove(Vec<ImageId>),
     /// Drops the obstacles and partial files of images that are not wanted, and the thumbnails of those that are not viewable.
     Prune {
         wanted: BTreeSet<ImageId>,
@@ -124,6 +121,8 @@ pub struct Planner {
     returning: BTreeSet<ImageId>,
     reported: Returning,
     probes: usize,
+    /// If more kept images are missing than are awaited, the number of files at which the next ones are looked up.
+    refill_at: Option<usize>,
 }
 
 impl Planner {
@@ -139,6 +138,9 @@ impl Planner {
             actions.push(Action::Survey);
         }
         self.here = files.here;
+        if self.refill_at.take_if(|count| self.here.len() >= *count).is_some() {
+            actions.push(Action::Survey);
+        }
         match observation {
             Observation::Survey(survey) => self.compare(survey, &files.discarded, now_ms, &mut actions),
             Observation::Notices(notices) => {
@@ -180,11 +182,7 @@ impl Planner {
         now_ms: u64,
         actions: &mut Vec<Action>,
     ) {
-        let Survey { wanted, views, deleted } = survey;
-        // First, because it makes room.
-        if !deleted.is_empty() {
-            actions.push(Action::Remove(deleted));
-        }
+        let Survey { wanted, views } = survey;
         actions.push(Action::Prune {
             wanted: wanted.iter().map(|(subject, _)| subject.image).collect(),
             viewable: views.iter().filter(|(_, left)| **left != Some(0)).map(|(image, _)| *image).collect(),
@@ -213,6 +211,8 @@ impl Planner {
                 actions.push(action);
             }
         }
+        self.refill_at =
+            awaited.values().any(|count| *count >= KEPT_AWAITED).then(|| self.here.len() + KEPT_AWAITED / 4);
         if self.returning.len() > known_missing {
             actions.push(Action::ReportMissing(self.returning.difference(&self.here).count()));
         }
@@ -239,7 +239,8 @@ impl Planner {
                 self.returning.insert(subject.image);
                 self.fetches_own.then_some(Action::Fetch(subject))
             }
-            _ if discarded.contains(&subject.image) => None,
+            // The owner relies on a keeper's copy, so that returns too.
+            Role::Viewer { .. } if discarded.contains(&subject.image) => None,
             Role::Viewer { is_accepted: false } => Some(Action::Decline(subject)),
             Role::Viewer { is_accepted: true } | Role::Keeper => Some(Action::Fetch(subject)),
         }
@@ -310,11 +311,11 @@ mod tests {
     }
 
     #[test]
-    fn only_own_photos_return_after_their_files_were_deleted() {
+    fn only_own_and_kept_photos_return_after_their_files_were_deleted() {
         for role in [Role::Owner, Role::Keeper, Role::Viewer { is_accepted: true }] {
             let files = Files { discarded: [ImageId(1)].into(), ..Files::default() };
             let actions = Planner::new(true).step(survey([1], role), files, 0);
-            assert_eq!(actions.contains(&Action::Fetch(subject(1))), role == Role::Owner);
+            assert_eq!(actions.contains(&Action::Fetch(subject(1))), !matches!(role, Role::Viewer { .. }));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Reads from the directory what a library should hold.
+//! Reads from the directory what a library should hold, and moves what was deleted to the trash.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,8 +6,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use veil_client::ClientError;
 use veil_directory::{Listing, PAGE_LIMIT, Refusal};
+use veil_env::{os_error::with_causes, system_clock};
 use veil_types::{GroupName, ImageId, UserName};
 use veil_user::LoggedIn;
 
@@ -18,7 +20,7 @@ use super::{
 use crate::{
     Accept, Subject,
     listed::{images_of_group, images_of_strangers, members_of},
-    live_library::LiveLibrary,
+    live_library::{LiveLibrary, off_thread},
     receiving::{accept::Granted, arrivals::Arrivals},
 };
 
@@ -30,6 +32,9 @@ pub struct Policy {
     pub keep_for_groups: BTreeSet<GroupName>,
 }
 
+/// The images of some owners.
+pub type Listed = BTreeMap<UserName, BTreeSet<ImageId>>;
+
 /// Reads the directory for one library.
 pub struct Surveyor {
     pub me: LoggedIn,
@@ -37,6 +42,8 @@ pub struct Surveyor {
     pub library: LiveLibrary,
     pub arrivals: Arc<Arrivals>,
     pub deletions: tokio::sync::Mutex<Deletions>,
+    /// What the last survey has listed of the user and of those for whom the user keeps. Empty before the first.
+    pub listed: watch::Sender<Arc<Listed>>,
     /// The user's groups whose members are recorded already.
     groups: Mutex<BTreeSet<GroupName>>,
 }
@@ -48,7 +55,15 @@ pub fn entry(Listing { image, title, owner, .. }: Listing, role: Role) -> Entry 
 impl Surveyor {
     pub fn new(me: LoggedIn, policy: Policy, library: LiveLibrary, arrivals: Arc<Arrivals>) -> Self {
         let deletions = Deletions::of(library.library()).into();
-        Self { me, policy, library, arrivals, deletions, groups: Mutex::default() }
+        Self {
+            me,
+            policy,
+            library,
+            arrivals,
+            deletions,
+            listed: watch::Sender::default(),
+            groups: Mutex::default(),
+        }
     }
 
     pub async fn survey(&self) -> Result<Survey, ClientError> {
@@ -77,6 +92,8 @@ impl Surveyor {
                 survey.wanted.push(entry(line, Role::Viewer { is_accepted }));
             }
         }
+        let mut listed =
+            Listed::from([(user.clone(), own.iter().map(|(subject, _)| subject.image).collect())]);
         // The newest first, as on the page.
         survey.wanted.extend(own.into_iter().rev());
 
@@ -84,13 +101,27 @@ impl Surveyor {
         let mut deletions = self.deletions.lock().await;
         let mut kept = BTreeSet::new();
         for owner in self.kept_owners().await? {
-            for line in self.kept(&owner, None).await? {
-                kept.insert(line.image);
-                survey.wanted.push(entry(line, Role::Keeper));
-            }
+            let lines = self.kept(&owner, None).await?;
+            kept.extend(lines.iter().map(|line| line.image));
+            listed.insert(owner, lines.iter().map(|line| line.image).collect());
+            survey.wanted.extend(lines.into_iter().map(|line| entry(line, Role::Keeper)));
         }
         let is_held = |image| self.arrivals.is_awaited(image) || self.library.find(image).is_some();
-        survey.deleted = deletions.prove(&self.me, &kept, is_held).await?;
+        let deleted = deletions.prove(&self.me, &kept, is_held).await?;
+        // Before they are reported as unlisted, or they would be taken for lost, and registered again.
+        if !deleted.is_empty() {
+            let library = self.library.clone();
+            let trashed = off_thread(move || {
+                for item in deleted.iter().filter_map(|image| library.find(*image)) {
+                    library.trash().put(&item, system_clock()())?;
+                }
+                Ok(library.library().delete_visible(deleted.into_iter().collect())?)
+            });
+            if let Err(error) = trashed.await.flatten().and(self.library.look().await) {
+                veil_env::warn!("images that their owners have deleted stay: {}", with_causes(&error));
+            }
+        }
+        self.listed.send_replace(Arc::new(listed));
         Ok(survey)
     }
 

@@ -130,7 +130,7 @@ fn anna() -> UserName {
 /// An image that anna, a stranger, has granted to the user.
 fn image() -> Listing {
     let title = String::new();
-    Listing { image: ImageId(9), owner: anna(), length: 1, views_left: Some(1), title }
+    Listing { image: veil_types::ImageId(9), owner: anna(), length: 1, views_left: Some(1), title }
 }
 
 #[tokio::test]

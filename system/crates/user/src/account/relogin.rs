@@ -9,7 +9,7 @@ use crate::{Device, LoggedIn, UserError};
 /// When a session that has ended is replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Relogin {
-    /// Whatever has ended it.
+    /// Whatever has ended it. If the user has, that is reported.
     Always,
     /// If it has expired, or the cluster was restored; not if the user has ended it.
     IfLost,
@@ -31,6 +31,8 @@ impl LoggedIn {
         }
         let Self { user, home, .. } = &me;
         let device = Device { client: me.client.without_session(), ..me.device() };
+        // The session may be newer than what a rollback has left.
+        device.check_history(user).await?;
         let repeated = device.reconcile_key(user).await?;
         if let Some(repeated) = repeated {
             veil_env::warn!("{}", repeated.explain(user));
@@ -39,10 +41,23 @@ impl LoggedIn {
         let session = device.open_session(user, &Credential::Key(home.own_key(user)?)).await?;
         let client = device.client.in_session(session.token.clone());
         let has_expired = me.session.expires_ms <= system_clock()();
-        let is_wanted = match when == Relogin::Always || has_expired || repeated.is_some() {
+        // The cluster no longer knows whether it was revoked before that.
+        if has_expired {
+            veil_env::warn!(
+                "the session of {user} on this device is over, and the device logs in again with its key"
+            );
+        }
+        let mut is_wanted = match has_expired || repeated.is_some() {
             true => Ok(true),
             false => me.has_missed_restore(&client).await,
         };
+        if when == Relogin::Always && !matches!(is_wanted, Ok(true)) {
+            veil_env::warn!(
+                "the session of {user} on this device was ended or revoked, and the device has logged in again with its key. \
+                 `veil peer --stay-logged-out` would not. To keep a device out, use `veil devices lock-out` on another one"
+            );
+            is_wanted = Ok(true);
+        }
         let stored = home.session(user)?;
         if matches!(is_wanted, Ok(true)) && stored.is_some() {
             device.adopt_session(user, &session).await?;

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 use veil_directory::{Grant, extension::album::Ending};
 use veil_types::ImageId;
 
-use crate::{Queue, QueuedChange, UserOrGroup, device::hint::write_hint, removed};
+use crate::{Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, removed};
 
 impl Queue {
     fn revoked_hint(&self, image: ImageId, whom: &UserOrGroup) -> PathBuf {
@@ -33,11 +33,20 @@ impl Queue {
     pub(crate) fn endings(&self) -> impl Fn(ImageId, &UserOrGroup, Grant, Option<Ending>) -> Option<Ending> {
         let waiting = self.waiting().unwrap_or_default();
         let waiting: BTreeSet<_> = waiting.iter().filter_map(|one| one.change.views_set()).collect();
+        let queued = self.revocations().unwrap_or_default();
         move |image, whom, grant, recorded| {
+            let covers = |from: &Option<UserOrGroup>| from.as_ref().is_none_or(|from| from == whom);
+            let is_queued = queued.iter().any(|one| match &one.change {
+                Revocation::Views(images, from) => covers(from) && images.contains(&image),
+                // Its photos are not known until it is carried out.
+                Revocation::Album(_, from) => covers(from),
+                _ => false,
+            });
             if recorded.is_some() {
                 self.forget_revocation(image, whom);
             }
-            let is_revoked = waiting.contains(&(image, whom.clone(), 0))
+            let is_revoked = is_queued
+                || waiting.contains(&(image, whom.clone(), 0))
                 || (grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file()));
             is_revoked.then_some(Ending::Revoked).or(recorded)
         }

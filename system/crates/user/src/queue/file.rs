@@ -40,7 +40,7 @@ pub struct Waiting {
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Content {
     /// The number of the last change that was ever added.
-    last: u64,
+    pub last: u64,
     /// In the order in which they were added.
     pub waiting: Vec<Waiting>,
 }

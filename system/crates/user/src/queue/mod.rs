@@ -6,6 +6,7 @@
 
 mod change;
 mod file;
+pub(crate) mod revocation;
 
 use std::{
     cell::{Cell, RefCell},
@@ -16,7 +17,7 @@ use std::{
 
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
-use veil_client::{Client, ClientError};
+use veil_client::ClientError;
 use veil_directory::{AnswerRequest, Refusal, check_note};
 use veil_env::{FileError, moment, system_clock};
 use veil_types::RequestId;
@@ -32,7 +33,7 @@ pub use self::{change::QueuedChange, file::Waiting};
 /// The changes of a user that wait for the cluster.
 #[derive(Clone)]
 pub struct Queue {
-    client: Client,
+    me: LoggedIn,
     folder: PathBuf,
     /// The folder in which revocations are remembered.
     pub(crate) hints: PathBuf,
@@ -87,7 +88,7 @@ impl LoggedIn {
     /// The user's queue.
     pub fn queue(&self) -> Queue {
         let folder = self.home.folder().join("queue").join(self.user.as_str());
-        Queue { client: self.client.clone(), folder, hints: self.hints() }
+        Queue { me: self.clone(), folder, hints: self.hints() }
     }
 
     /// Requests a change, after those in the queue. If the cluster does not answer, queues it. `on_settled` is called
@@ -184,7 +185,7 @@ impl Queue {
     pub async fn deliver(&self, timeout: Duration, on_settled: impl FnMut(Settled)) -> Result<(), UserError> {
         let deadline = Instant::now() + timeout;
         self.compare_with_directory(deadline).await?;
-        let ask = async |change: &QueuedChange, turn: Turn| change.ask(&self.client, turn, deadline).await;
+        let ask = async |change: &QueuedChange, turn: Turn| change.ask(&self.me.client, turn, deadline).await;
         self.deliver_by(ask, timeout, on_settled).await
     }
 
@@ -196,7 +197,7 @@ impl Queue {
             if at > 0 && !is_too_old {
                 continue;
             }
-            if change.is_undone(&self.client, since_ms, deadline).await? && is_too_old {
+            if change.is_undone(&self.me.client, since_ms, deadline).await? && is_too_old {
                 file::change(&self.folder, |content| {
                     // Another program may have made a new attempt.
                     let is_same =
@@ -214,20 +215,27 @@ impl Queue {
         timeout: Duration,
         mut on_settled: impl FnMut(Settled),
     ) -> Result<(), UserError> {
-        if self.waiting()?.is_empty() {
+        if self.is_empty()? {
             return Ok(());
         }
         let path = self.folder.join("delivering");
         let lock = lock(&path, timeout).await.map_err(FileError::at(&path))?;
         let _lock = lock.ok_or(UserError::Delivering { waited: timeout })?;
-        while let Some(waiting) = self.waiting()?.into_iter().next() {
+        loop {
+            let waiting = self.waiting()?.into_iter().next();
+            if let Some(first) = self.revocations()?.into_iter().next()
+                && waiting.as_ref().is_none_or(|waiting| first.number < waiting.number)
+            {
+                Box::pin(self.settle_revocation(first, timeout)).await?;
+                continue;
+            }
+            let Some(waiting) = waiting else { return Ok(()) };
             // `None` if it was cancelled in the meantime.
             if let Some(end) = self.settle(&waiting, &mut ask).await? {
                 self.cancel(waiting.number)?;
                 on_settled(Settled { waiting, end });
             }
         }
-        Ok(())
     }
 
     /// Repeats one change until its outcome is certain. `None` if it is no longer in the queue.
@@ -244,7 +252,7 @@ impl Queue {
                 }
                 earlier = None;
             }
-            let request = earlier.unwrap_or_else(|| self.client.request_id());
+            let request = earlier.unwrap_or_else(|| self.me.client.request_id());
             if !self.note(number, Some(request))? {
                 return Ok(None);
             }

@@ -25,12 +25,11 @@ type Answer = Result<(), ClientError>;
 impl Scene {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
-        let queue = Queue {
-            client,
-            folder: folder.path().join("queue/anna"),
-            hints: folder.path().join("sealed/anna"),
-        };
+        let client = veil_client::Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
+        let session = crate::StoredSession { token: client.draw_token(), expires_ms: 0 };
+        let (home, on_progress) = (crate::Home::new(folder.path()), crate::OnProgress::new(drop));
+        let user = "anna".parse().unwrap();
+        let queue = LoggedIn { user, home, client, session, timeout: Duration::ZERO, on_progress }.queue();
         Self { folder, queue }
     }
 
@@ -207,7 +206,7 @@ async fn an_old_attempt_is_forgotten_if_the_viewer_was_never_granted_views() {
         let (mut scene, network) = (Scene::new(), Arc::new(Pipes::default()));
         let listener = network.listen("n1").await.unwrap();
         tokio::spawn(serve(listener, Link::Client, Arc::new(OneImage(grants)), Connections::default()));
-        scene.queue.client = Client::new(network, vec!["n1".to_owned()], 1).unwrap();
+        scene.queue.me.client = veil_client::Client::new(network, vec!["n1".to_owned()], 1).unwrap();
         scene.add(3, long_ago);
         scene.queue.compare_with_directory(Instant::now() + TIMEOUT).await.unwrap();
         assert_eq!(scene.attempts(), [attempt]);

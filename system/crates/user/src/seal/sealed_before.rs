@@ -27,6 +27,23 @@ impl LoggedIn {
         self.home.folder().join("sealed").join(self.user.as_str())
     }
 
+    /// Remembers where a sealed file was written while this device had no library.
+    #[doc(hidden)]
+    pub fn note_output(&self, image: ImageId, file: &Path) {
+        let link = self.outputs().join(image.to_string());
+        let linked = fs::create_dir_all(self.outputs())
+            .and_then(|()| std::os::unix::fs::symlink(file.canonicalize()?, link));
+        if let Err(error) = linked {
+            veil_env::debug!("a later peer will not find the file of image {image}: {error}");
+        }
+    }
+
+    /// The folder with links to such files, named after their images.
+    #[doc(hidden)]
+    pub fn outputs(&self) -> PathBuf {
+        self.hints().join("outputs")
+    }
+
     fn hint_of(&self, photo: &Photo, title: &str) -> PathBuf {
         let hash = blake3::Hasher::new().update(&photo.digest()).update(title.as_bytes()).finalize();
         self.hints().join(&hash.to_hex()[..32])

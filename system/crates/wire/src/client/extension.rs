@@ -10,7 +10,9 @@ use veil_types::{
     codec::{self, CodecError, untrusted},
 };
 
-use super::{NEWS_TIMEOUT_MS, Reply, Request, Unexpected, rendezvous::RendezvousRequest};
+use super::{
+    NEWS_TIMEOUT_MS, Reply, Request, Unexpected, inventory::InventoryRequest, rendezvous::RendezvousRequest,
+};
 
 /// A further variant of [`Request`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -21,6 +23,20 @@ pub enum ExtensionRequest {
     Read(ExtensionQuery),
     /// Between peers. The reply is [packed](pack).
     Rendezvous(Box<RendezvousRequest>),
+    /// About second copies. The reply is [packed](pack).
+    Inventory(Box<InventoryRequest>),
+}
+
+impl From<RendezvousRequest> for ExtensionRequest {
+    fn from(request: RendezvousRequest) -> Self {
+        Self::Rendezvous(Box::new(request))
+    }
+}
+
+impl From<InventoryRequest> for ExtensionRequest {
+    fn from(request: InventoryRequest) -> Self {
+        Self::Inventory(Box::new(request))
+    }
 }
 
 impl ExtensionRequest {
@@ -47,7 +63,14 @@ impl AnyAsked {
 
     /// See [`Request::protocol`].
     pub fn protocol(&self) -> u16 {
-        self.request.base().map_or(15, Request::protocol)
+        let cluster_version = match &self.request {
+            Extended::Base(request) => return request.protocol(),
+            Extended::Extension(ExtensionRequest::Rendezvous(_)) => return 15,
+            Extended::Extension(ExtensionRequest::Inventory(_)) => return 16,
+            Extended::Extension(ExtensionRequest::Execute(_, command)) => command.cluster_version(),
+            Extended::Extension(ExtensionRequest::Read(query)) => query.cluster_version(),
+        };
+        if cluster_version <= 3 { 15 } else { 16 }
     }
 
     /// See [`Request::timeout_ms`].

@@ -66,7 +66,7 @@ pub struct Signal {
 pub enum SignalKind {
     /// Connect to one of these addresses, and serve.
     CallBack(String),
-    /// A recipient of the user's images reports other obstacles than before.
+    /// A recipient of the user's images reports other obstacles or copies than before.
     ObstaclesChanged,
 }
 

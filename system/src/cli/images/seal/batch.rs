@@ -92,6 +92,9 @@ pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) ->
     let mut jobs = jobs(named, sealing.options.output.as_deref());
     let me = who.logged_in().await?;
     Library::of(&me.home, &me.user)?;
+    if let Some(folder) = sealing.options.output.as_ref().filter(|_| jobs.iter().any(Result::is_ok)) {
+        std::fs::create_dir_all(folder).with_context(|| shown(folder))?;
+    }
     let is_hidden = sealing.form == Form::Json || is_quiet();
     let bar = if is_hidden { ProgressBar::hidden() } else { ProgressBar::new(jobs.len() as u64) };
     bar.set_style(ProgressStyle::with_template("{bar:32} {pos} of {len} files, {eta} left")?);

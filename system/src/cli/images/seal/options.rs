@@ -8,7 +8,10 @@ use veil_types::{GroupName, UserName};
 use veil_user::{AlbumName, KeptNames};
 
 use super::{is_batch, parse_grant, parse_group_grant};
-use crate::cli::{args::file::ensure_read_once, terminal::output::ForceArgs};
+use crate::cli::{
+    args::file::ensure_read_once,
+    terminal::output::{ForceArgs, STANDARD},
+};
 
 /// How photos are sealed.
 #[derive(Debug, Default, Args)]
@@ -85,7 +88,10 @@ impl SealOptions {
         } else {
             format!("there are {}", photos.len())
         };
-        let is_one_file = self.output.as_ref().is_some_and(|output| !output.is_dir());
+        let is_one_file = self.output.as_ref().is_some_and(|output| {
+            let is_picture = output.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("png"));
+            !output.is_dir() && (output.exists() || is_picture || output.as_os_str() == STANDARD)
+        });
         for (option, is_given) in [("--output", is_one_file), ("--title", self.title.is_some())] {
             anyhow::ensure!(!is_given, "{option} is for a single photo, and {named}");
         }

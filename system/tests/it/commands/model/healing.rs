@@ -38,13 +38,31 @@ enum Step {
         whom: Name,
     },
     MoveCluster,
+    /// The same as [`Self::LoseDisk`], and the cluster is restored from its backup.
+    LoseHomeServer,
+    /// A file is damaged while its peer is off.
+    Damage(Name, Damage),
+    /// Anna deletes a photo, and gets it back.
+    Undelete,
+    /// Node 1 gets no further changes.
+    FallBehind,
+    /// The other nodes are lost.
+    Recover,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Damage {
+    /// Neither the size nor the time of the file changes.
+    FlipBit,
+    Empty,
+    Remove,
 }
 
 impl Step {
     fn random(rng: &mut ChaCha8Rng, trial: &Trial) -> Self {
         let photos = trial.model.photos.iter();
         let grants = photos.flat_map(|(&photo, it)| it.views.keys().map(move |&whom| (photo, whom)));
-        match (rng.random_range(0..20), grants.choose(rng)) {
+        match (rng.random_range(0..26), grants.choose(rng)) {
             (0, _) => Self::LoseLibrary(DESKTOP),
             (1, _) => Self::LoseLibrary(KEEPER),
             (2, _) => Self::LoseDisk,
@@ -52,6 +70,14 @@ impl Step {
             (4, _) => Self::MoveCluster,
             (5, _) => Self::User(Action::Restore),
             (6, _) => Self::User(Action::PairOrLockOut),
+            (7, _) => Self::LoseHomeServer,
+            (8 | 9, _) => Self::Damage(
+                [KEEPER, DESKTOP][rng.random_range(0..2)],
+                [Damage::FlipBit, Damage::Empty, Damage::Remove][rng.random_range(0..3)],
+            ),
+            (10, _) => Self::Undelete,
+            (11 | 12, _) if trial.copied.is_some() => Self::Recover,
+            (11 | 12, _) => Self::FallBehind,
             _ => Self::User(Action::random(rng, &trial.model)),
         }
     }
@@ -124,15 +150,19 @@ impl Healing {
     fn take(&mut self, step: Step) {
         println!("{}: {step:?}", self.trial.devices[0]);
         match step {
-            Step::User(Action::Restore) => self.restore(false),
-            Step::MoveCluster => self.restore(true),
+            Step::User(Action::Restore) | Step::MoveCluster | Step::Recover => self.restore(step),
+            Step::FallBehind if self.at("cluster", "n2").exists() => self.trial.copy_folders(),
+            Step::FallBehind => {}
+            Step::Damage(home, damage) => self.damage(home, damage),
+            Step::Undelete => self.undelete(),
             Step::User(action) => self.act(action),
             Step::LoseLibrary(home) => {
                 self.trial.peers.remove(home);
                 fs::remove_dir_all(self.library(home)).unwrap();
                 self.kept.retain(|photo| home != KEEPER || self.trial.model.photos.contains_key(photo));
             }
-            Step::LoseDisk => self.lose_disk(),
+            Step::LoseDisk => self.lose_disk(false),
+            Step::LoseHomeServer => self.lose_disk(true),
             Step::DropConnections { photo, whom } => self.drop_connections(photo, whom),
         }
         self.start_peers();
@@ -142,7 +172,22 @@ impl Healing {
                 until(&format!("photo {photo} returns to {home}"), || self.copy(home, photo).is_some());
             }
         }
-        if matches!(step, Step::LoseDisk | Step::LoseLibrary(DESKTOP)) {
+        // From here on, each of them has to come back from any accident.
+        until("Anna is shown a verified second copy of each photo", || {
+            let shown = &self.trial.done(DESKTOP, "keepers status")[0];
+            let lacks = |photo: &usize| {
+                shown["lacks"].as_array().unwrap().contains(&self.trial.ids[*photo].as_str().into())
+            };
+            shown["verified"] == true && !self.kept.iter().any(lacks)
+        });
+        if matches!(
+            step,
+            Step::LoseDisk
+                | Step::LoseHomeServer
+                | Step::Undelete
+                | Step::LoseLibrary(DESKTOP)
+                | Step::Damage(DESKTOP, _)
+        ) {
             for &photo in self.kept.iter().filter(|photo| self.trial.model.photos.contains_key(photo)) {
                 self.trial.done(DESKTOP, &format!("view {} -o opened --force", self.trial.ids[photo]));
                 assert_eq!(
@@ -178,7 +223,51 @@ impl Healing {
         self.trial.anna("recovery-code")["code"].as_str().unwrap().to_owned()
     }
 
-    fn lose_disk(&mut self) {
+    fn damage(&mut self, home: Name, damage: Damage) {
+        let Some(&photo) = self.kept.last() else { return };
+        self.trial.peers.remove(home);
+        let path = self.copy(home, photo).unwrap();
+        let (mut bytes, modified) = (fs::read(&path).unwrap(), path.metadata().unwrap().modified().unwrap());
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        bytes.retain(|_| matches!(damage, Damage::FlipBit));
+        fs::write(&path, &bytes).unwrap();
+        File::open(&path).unwrap().set_modified(modified).unwrap();
+        if matches!(damage, Damage::Remove) {
+            fs::remove_file(&path).unwrap();
+        }
+        self.start_peers();
+        until("the file is replaced", || {
+            self.copy(home, photo).and_then(|path| fs::read(path).ok()).is_some_and(|now| now != bytes)
+        });
+    }
+
+    fn undelete(&mut self) {
+        let Some(&photo) = self.kept.first() else { return };
+        let (mut before, id) = (self.trial.model.photos[&photo].clone(), self.trial.ids[photo].clone());
+        self.act(Action::Delete { photo });
+        until("the keeper offers the photo", || self.trial.anna("undelete").to_string().contains(&id));
+        self.trial.anna(&format!("undelete {id}"));
+        // The keeper's record may be from before a move.
+        self.trial.anna(&format!("album add {} {id}", before.album));
+        before.views.clear();
+        self.trial.model.photos.insert(photo, before);
+        self.trial.promise(Promise::Deleted(photo), false);
+        self.kept.push(photo);
+    }
+
+    /// Believes what the peers report, until no promise is undone, and each photo that had a second copy is listed again.
+    fn settle(&mut self, read: &mut [usize]) {
+        until("nothing is undone or lost", || {
+            for (home, read) in self.trial.devices.clone().iter().zip(&mut *read).rev() {
+                self.believe(home, read);
+            }
+            self.trial.broken_promise().is_none()
+                && self.kept.iter().all(|photo| self.trial.model.photos.contains_key(photo))
+        });
+    }
+
+    fn lose_disk(&mut self, with_cluster: bool) {
         // A backup that knows neither her new key nor this code would take an operator.
         if self.code.is_none() {
             self.act(Action::BackUp);
@@ -189,9 +278,17 @@ impl Healing {
         trial.locked_out.extend(trial.devices.extract_if(.., |home| home != DESKTOP));
         // The journals are lost too.
         trial.promises.clear();
+        // They would not know the new key.
+        trial.copied = None;
+        if with_cluster {
+            trial.restore_nodes();
+            VIEWERS.iter().for_each(|viewer| trial.join(viewer, viewer));
+        }
         let code = self.code.take().unwrap();
         trial.done(DESKTOP, &format!("join {code} --as home --nodes {}:7101", trial.router.host));
         trial.assert_locked_out();
+        self.start_peers();
+        self.settle(&mut [0]);
     }
 
     fn drop_connections(&mut self, photo: usize, whom: Name) {
@@ -209,7 +306,8 @@ impl Healing {
     }
 
     /// The model becomes that of the backup, changed by nothing but what Anna's peers tell her.
-    fn restore(&mut self, moves: bool) {
+    fn restore(&mut self, step: Step) {
+        let moves = matches!(step, Step::MoveCluster);
         self.trial.devices.sort();
         let devices = self.trial.devices.clone();
         let mut read = Vec::from_iter(devices.iter().map(|home| self.log(home, "err").len()));
@@ -226,7 +324,13 @@ impl Healing {
                 fs::write(path, text.replace(&old.host, &self.trial.router.host)).unwrap();
             }
         }
-        self.trial.restore_nodes();
+        if matches!(step, Step::Recover) {
+            self.trial.roll_back(false);
+            // It may be newer than that node.
+            self.code = None;
+        } else {
+            self.trial.restore_nodes();
+        }
         let follow = format!("cluster use home --nodes {}:7101 --home", self.trial.router.host);
         for viewer in VIEWERS {
             self.trial.join(viewer, viewer);
@@ -245,10 +349,7 @@ impl Healing {
             self.believe(home, &mut read[at]);
         }
         // The desktop deletes again what the laptop has registered.
-        until("no promise is undone", || {
-            self.believe(DESKTOP, &mut read[0]);
-            self.trial.broken_promise().is_none()
-        });
+        self.settle(&mut read);
         until("the keeper is back", || self.sessions(KEEPER) > keeper_logins);
         until("the keeper can prove deletions again", || {
             self.trial.model.photos.is_empty() || self.marked_session() != marked
@@ -317,7 +418,7 @@ fn a_running_peer_repeats_a_revocation_and_its_keeper_removes_nothing_after_a_re
     ] {
         healing.take(Step::User(action));
     }
-    // Nobody registers the second photo again.
+    // Only the keeper knows of the second photo.
     let receipts = healing.at(DESKTOP, "clusters/home/journal/anna/receipts");
     healing.trial.stop();
     fs::remove_file(receipts.join(&healing.trial.ids[1])).unwrap();
@@ -326,4 +427,25 @@ fn a_running_peer_repeats_a_revocation_and_its_keeper_removes_nothing_after_a_re
     // Once the keeper has removed a later photo, it has also judged that one.
     healing.take(Step::User(Action::Seal { album: "Trip", whom: "ben" }));
     healing.take(Step::User(Action::Delete { photo: 2 }));
+}
+
+#[test]
+fn each_photo_that_is_shown_with_a_second_copy_comes_back() {
+    let mut healing = Healing::new();
+    for step in [
+        Step::User(Action::Seal { album: "Trip", whom: "ben" }),
+        Step::Damage(KEEPER, Damage::FlipBit),
+        Step::Damage(DESKTOP, Damage::Empty),
+        Step::LoseHomeServer,
+        Step::User(Action::Seal { album: "Trip", whom: "ben" }),
+        Step::FallBehind,
+        Step::User(Action::Grant { photo: 1, whom: "ben", views: 0 }),
+        Step::Undelete,
+        Step::User(Action::Seal { album: "Private", whom: "carl" }),
+        Step::Recover,
+        Step::Damage(KEEPER, Damage::Remove),
+        Step::LoseLibrary(DESKTOP),
+    ] {
+        healing.take(step);
+    }
 }

@@ -67,6 +67,7 @@ fn a_photo_that_was_deleted_while_the_keeper_was_away_makes_room() {
     let second = seal(&scene, &[], "t.png");
     assert_eq!(Peer::spawn(&scene, "ben", &options).wait_for("arrived")["image"], *second);
     assert!(!fs::exists(kept["file"].as_str().unwrap()).unwrap());
+    assert!(scene.names(&scene.home().join("library/ben/.veil/deleted")).is_empty());
 }
 
 #[test]
@@ -87,4 +88,42 @@ fn the_page_shows_lost_photos_returning_even_in_a_later_session() {
     until("the photo is back", || {
         file.exists() && !page.get("mine").text().contains("coming to this device")
     });
+}
+
+#[test]
+fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_time_is_over() {
+    let scene = Scene::new();
+    scene.done(["keepers", "add", "ben", "--user", "anna"]);
+    let ((anna, _), _ben) =
+        (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &["--keep-for", "anna"]));
+    let images = ["1.png", "2.png", "3.png"].map(|file| seal(&scene, &["ben=1"], file));
+    until("all are verified", || {
+        scene.done(["keepers", "status", "--user", "anna"]).contains("3 of 3 images, verified")
+    });
+    assert!(scene.run(["delete", "1.png", "2.png", "3.png", "--user", "anna"]).err.contains("30 days"));
+    let offered = |user| scene.done(["undelete", "--user", user]).matches("with ben until").count();
+    until("all are offered", || offered("anna") == 3);
+    assert_eq!(offered("ben"), 0);
+
+    let page = Page::open(&scene, "anna");
+    assert!(
+        page.get("mine").text().contains("Recently deleted")
+            && page.get("deleted").text().contains(&images[0])
+    );
+    page.post("undelete", &serde_json::json!({ "images": [images[0]] }));
+    assert_eq!(anna.wait_for("arrived")["image"], *images[0]);
+    scene.done(["view", &images[0], "--user", "anna", "-o", "opened.png"]);
+    assert_eq!(fs::read(scene.at("opened.png")).unwrap(), fs::read(scene.at("photo.png")).unwrap());
+    scene.refused(["view", "1.png", "--user", "ben"], "no grant");
+
+    let trash = scene.home().join("library/ben/.veil/deleted");
+    let name = scene.names(&trash).remove(0);
+    fs::rename(trash.join(&name), trash.join(format!("1 {}", name.split_once(' ').unwrap().1))).unwrap();
+    until("the old one is erased", || offered("anna") == 1);
+    assert!(scene.done(["keepers", "erase", "anna", "--user", "ben"]).ends_with("erased: 1\n"));
+    until("none is offered", || offered("anna") == 0);
+    assert_eq!(
+        (scene.names(&trash).len(), scene.names(&trash.with_file_name("records"))),
+        (0, vec![images[0].clone()])
+    );
 }

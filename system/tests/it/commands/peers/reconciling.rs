@@ -111,3 +111,80 @@ fn approving_a_request_takes_no_views_away() {
         assert_eq!(scene.left(), left);
     }
 }
+
+#[test]
+fn every_way_to_take_access_back_waits_for_the_cluster_in_order() {
+    let scene = Scene::new();
+    let anna = |line: &str| scene.done(line.split(' ').chain(["--user", "anna"]));
+    anna("group create family");
+    scene.done(["group", "ask", "family", "--user", "ben"]);
+    for line in [
+        "group accept family ben",
+        "keepers add ben",
+        "seal photo.png -o 1.png --title lake --for ben=3",
+        "seal photo.png -o 2.png --title sea --album Trip --for ben=3",
+        "seal photo.png -o 3.png --title hill --album Trip --for ben=3",
+    ] {
+        anna(line);
+    }
+    let nodes = scene.stop_nodes();
+    let lines = [
+        "delete lake",
+        "grant sea ben 7",
+        "album revoke Trip",
+        "grant hill ben 5",
+        "album revoke Mistyped",
+        "group remove family ben",
+        "keepers remove ben",
+        "block ben",
+        "sessions revoke-others",
+        "devices lock-out --others",
+    ];
+    for line in lines {
+        let ended = scene.run(line.split(' ').chain(["--user", "anna", "--timeout", "200ms"]));
+        assert_eq!(ended.code, Some(75), "{line}: {ended:?}");
+    }
+    assert_eq!(anna("queue").lines().count(), lines.len());
+    signal(&nodes, Signal::CONT);
+    let mut told = String::new();
+    until("all are done", || {
+        told += &scene.run(["list", "--user", "anna"]).err;
+        anna("queue").starts_with("nothing")
+    });
+    assert_eq!([told.matches("done now").count(), told.matches("refused").count()], [9, 1], "{told}");
+    assert_eq!((scene.images("anna").len(), scene.images("ben")), (2, vec![Some(0), Some(5)]));
+    assert_eq!(
+        ["group members family", "keepers list", "blocked"].map(|line| anna(line).contains("ben")),
+        [false, false, true]
+    );
+}
+
+#[test]
+fn photos_that_were_sealed_into_a_new_folder_before_the_first_peer_are_delivered() {
+    let scene = Scene::new();
+    scene.done(["seal", ".", "-o", "new/sealed", "--for", "ben=1", "--user", "anna"]);
+    assert_eq!(scene.names(&scene.at("new/sealed")), ["photo.sealed.png"]);
+    let (_anna, online) = Peer::start(&scene, "anna", &[]);
+    assert_eq!(online["images"], 1);
+    Peer::spawn(&scene, "ben", &[]).wait_for("arrived");
+}
+
+#[test]
+fn a_revoked_session_returns_with_a_warning_or_not_at_all() {
+    let scene = Scene::new();
+    let session = scene.home().join("users/anna.session");
+    // As if another device had ended it.
+    let revoke = || {
+        fs::copy(&session, scene.at("session")).unwrap();
+        scene.done(["logout", "--user", "anna"]);
+        fs::copy(scene.at("session"), &session).unwrap();
+    };
+    revoke();
+    let mut command = scene.veil(["peer", "--json", "--user", "anna"]);
+    command.stderr(fs::File::create(scene.at("told")).unwrap());
+    Peer::of(command).wait_for("online");
+    assert!(fs::read_to_string(scene.at("told")).unwrap().contains("was ended or revoked"));
+    revoke();
+    scene.refused(["peer", "--stay-logged-out", "--user", "anna"], "ended from another device");
+    assert!(!session.exists());
+}

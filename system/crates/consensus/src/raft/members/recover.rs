@@ -13,7 +13,7 @@ use std::{
 };
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
-use veil_directory::legacy::FirstDirectory;
+use veil_directory::{extension::LogEntry, legacy::FirstDirectory};
 use veil_env::{disk::Disk, network::Network};
 use veil_types::{Member, NodeId};
 
@@ -23,7 +23,7 @@ use crate::raft::{
     log::{Journal, LogRecord, SEGMENT, replay},
     network::message::{ClusterAnswer, NodeIdentity},
     snapshot::{MachineState, SnapshotStore},
-    types::{DiskId, Entry, LogId, MemberRecord, Membership, StoredMembership, Vote},
+    types::{DiskId, Entry, LogId, MemberRecord, Membership, Proposal, StoredMembership, Vote},
 };
 
 /// Distance between the last known term and the term after the recovery. Old members could continue among
@@ -190,27 +190,43 @@ impl Survivor {
     ///
     /// # Errors
     /// If the folder cannot be written. The recovery may then be incomplete, and can be repeated.
-    pub fn recover(mut self, fresh: DiskId) -> Result<(), RecoverError> {
+    pub fn recover(self, fresh: DiskId) -> Result<(), RecoverError> {
+        self.recover_after(fresh, &[])
+    }
+
+    /// The same, and records it as a restore at this time, so that devices repeat what was lost. Returns `false` if the
+    /// cluster version is too old for that.
+    #[doc(hidden)]
+    pub fn recover_as_restore(self, fresh: DiskId, now_ms: u64) -> Result<bool, RecoverError> {
+        let commands = self.machine.directory.rollback_entries(now_ms);
+        self.recover_after(fresh, &commands).map(|()| !commands.is_empty())
+    }
+
+    /// The membership follows the `commands`, so that no interrupted recovery can serve without them.
+    fn recover_after(mut self, fresh: DiskId, commands: &[LogEntry]) -> Result<(), RecoverError> {
         let state = self.journal.state();
         let before = self.machine.applied;
         let voted = state.vote.map_or(0, |vote| vote.leader_id.term);
         let term = voted.max(before.map_or(0, |entry| entry.committed_leader_id().term)) + TERMS;
-        let log_id = LogId::new(CommittedLeaderId::new(term), before.map_or(0, |entry| entry.index + 1));
+        let first = before.map_or(0, |entry| entry.index + 1);
+        let log_id = |index| LogId::new(CommittedLeaderId::new(term), index);
         let record = MemberRecord { disk: fresh, ..self.own.clone() };
         let members =
             Membership::new(vec![BTreeSet::from([self.node])], BTreeMap::from([(self.node, record)]));
         let members = members.map_err(|error| RecoverError::Unusable(error.to_string()))?;
-        let entry = Entry { log_id, payload: EntryPayload::Membership(members) };
-        let bytes = crate::raft::encoding::encode(&entry)
-            .map_err(|error| RecoverError::Io(io::Error::other(error)))?;
+        let payloads = commands.iter().map(|command| Proposal::of(command).map(EntryPayload::Normal));
+        let encoded =
+            payloads.chain([Ok(EntryPayload::Membership(members))]).zip(first..).map(|(payload, index)| {
+                let entry = Entry { log_id: log_id(index), payload: payload.map_err(io::Error::other)? };
+                crate::raft::encoding::encode(&entry).map_err(io::Error::other)
+            });
+        let encoded: Vec<_> = encoded.collect::<Result<_, _>>().map_err(RecoverError::Io)?;
         // A loss of power may separate these records if the log continues in a new segment. The old number
         // comes first, so that the disk can always be recognized as the member's.
         let changed = [LogRecord::Recovered(self.own.disk), LogRecord::Disk(fresh)];
-        let added = [
-            LogRecord::Vote(Vote::new_committed(term, self.node)),
-            LogRecord::Entry { index: log_id.index, bytes: &bytes },
-            LogRecord::Committed(log_id),
-        ];
+        let mut added = vec![LogRecord::Vote(Vote::new_committed(term, self.node))];
+        added.extend(encoded.iter().zip(first..).map(|(bytes, index)| LogRecord::Entry { index, bytes }));
+        added.push(LogRecord::Committed(log_id(first + commands.len() as u64)));
         // If the node received a snapshot and lost power before its log recorded that, the log ends before
         // the snapshot.
         let covered = before.filter(|applied| state.last < Some(applied.index)).map(LogRecord::Purged);

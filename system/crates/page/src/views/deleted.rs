@@ -1,0 +1,110 @@
+//! The user's deleted photos that keepers still hold.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use axum::{Json, extract::State, response::Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use veil_types::{ImageId, one_line};
+use veil_user::{KeptCopy, LoggedIn, split_title};
+
+use super::{
+    frame::{self, Tab},
+    parts::time,
+};
+use crate::{
+    app::App,
+    problem::Problem,
+    words::{filled, photos, spoken, text},
+};
+
+/// How many photos of an album have a row of their own.
+const ROWS: usize = 200;
+
+/// A link to this page, if it has anything.
+pub async fn link(app: &App, me: &LoggedIn) -> Markup {
+    let holders = if app.news.is_away() {
+        Vec::new()
+    } else {
+        me.client.inventories().timeout(me.timeout).await.unwrap_or_default()
+    };
+    html! { @if holders.iter().any(|one| one.has_recoverable) { p { a.button href="deleted" { (text("deleted.heading")) } } } }
+}
+
+pub async fn show(State(app): State<Arc<App>>) -> Response {
+    frame::show(&app, Tab::MINE, view).await
+}
+
+async fn view(me: LoggedIn) -> Result<Markup, Problem> {
+    let (kept, mut albums) = (me.kept_copies().await?, BTreeMap::<_, Vec<_>>::new());
+    for copy in kept.iter().rev() {
+        albums.entry(split_title(&copy.undelete.receipt.title).0).or_default().push(copy);
+    }
+    Ok(html! {
+        div.panel {
+            h2 { (text("deleted.heading")) }
+            p { (text("deleted.about")) }
+            p { (text("deleted.erase")) " " code { "veil keepers erase " (me.user) } }
+            @if kept.is_empty() { p { (text("deleted.none")) } }
+        }
+        @for (album, copies) in albums {
+            @let name = one_line(album.unwrap_or(text("deleted.no_album"))).to_string();
+            div.panel {
+                h2 { (name) }
+                ul.rows { @for copy in copies.iter().take(ROWS) { (row(copy)) } }
+                @if copies.len() > 1 { (button(&copies, &filled("deleted.restore_all", &[("photos", &photos(copies.len()))]), &name)) }
+            }
+        }
+    })
+}
+
+fn row(copy: &KeptCopy) -> Markup {
+    let name = Some(split_title(&copy.undelete.receipt.title).1).filter(|name| !name.is_empty());
+    let name = one_line(name.unwrap_or(text("deleted.no_name"))).to_string();
+    html! {
+        li {
+            span { b { (name) } small {
+                (filled(if copy.is_keeper { "deleted.with" } else { "deleted.with_former" }, &[("whom", &copy.keeper)]))
+                @if let Some(until_ms) = copy.until_ms { " " (text("deleted.until")) " " (time(until_ms)) }
+            } }
+            (button(&[copy], text("deleted.restore"), &name))
+        }
+    }
+}
+
+fn button(copies: &[&KeptCopy], label: &str, subject: &str) -> Markup {
+    html! {
+        form data-to="undelete" {
+            input type="hidden" name="images" value=(json!(Vec::from_iter(copies.iter().map(|copy| copy.undelete.receipt.image)))) data-json;
+            button aria-label=(spoken(label, &subject)) { (label) }
+        }
+    }
+}
+
+/// The photos to get back.
+#[derive(Deserialize)]
+pub struct Chosen {
+    images: BTreeSet<ImageId>,
+}
+
+pub async fn undelete(
+    State(app): State<Arc<App>>,
+    Json(chosen): Json<Chosen>,
+) -> Result<Json<Value>, Problem> {
+    app.change(async move |me| {
+        let mut kept = me.kept_copies().await?;
+        kept.retain(|copy| chosen.images.contains(&copy.undelete.receipt.image));
+        if kept.is_empty() {
+            return Err(Problem::bad(text("deleted.none")));
+        }
+        for copy in &kept {
+            me.undelete(copy).await?;
+        }
+        Ok(filled("deleted.restored", &[("photos", &photos(kept.len()))]))
+    })
+    .await
+}
