@@ -3,6 +3,7 @@
 
 mod assertions;
 mod catalog;
+mod cause;
 mod checks;
 mod collector;
 mod exits;

@@ -239,7 +239,9 @@ impl Runner {
             if let Err(error) = log(&run, &execution, &output) {
                 veil_env::warn!(%error, "the output of a command was not kept");
             }
-            execution.output = tail(&output, MAX_QUOTED);
+            let has_failed = (execution.source, execution.ending) == (Source::Command, Ending::Failed);
+            let cause = has_failed.then(|| super::cause::find(&output, MAX_QUOTED)).flatten();
+            execution.output = cause.unwrap_or_else(|| tail(&output, MAX_QUOTED));
             (execution, text(&stdout))
         })
         .await
