@@ -4,7 +4,7 @@ use evaluation_analysis::assessment::Tally;
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     quantity::{bytes, counted, thousands, time},
-    traffic::Timing,
+    traffic::{Timing, is_cut_off},
 };
 use loadgen_scenario::{OutcomeKind, custom::Driving};
 use serde::Serialize;
@@ -18,6 +18,12 @@ pub(crate) struct FlowFigures {
     name: &'static str,
     /// How many were due, without those that the end of the run cut off.
     offered: u64,
+    /// How many began.
+    started: u64,
+    /// How many of those came to an end, whether they succeeded or not.
+    finished: u64,
+    /// How many the end of the run cut off.
+    cut_off: u64,
     /// How many succeeded in every step.
     ok: u64,
     /// How many ended with a step that failed or timed out.
@@ -30,40 +36,78 @@ pub(crate) struct FlowFigures {
     p99_ms: Option<f64>,
     /// Its maximum, ms.
     max_ms: Option<f64>,
+    /// Their median time on the clock, with think time and the pauses of polling, ms.
+    duration_p50_ms: Option<f64>,
+    /// Its 99th percentile, ms.
+    duration_p99_ms: Option<f64>,
 }
 
 impl FlowFigures {
     pub(crate) fn all(run: &RunDirectory) -> Vec<Self> {
         let load = &run.scenario.load;
         let all = load.flows.keys().filter(|kind| load.sends(**kind)).map(|kind| {
-            let own = run.flows.rows().iter().filter(|flow| flow.kind == *kind);
-            let Tally { offered, ok, shed, latencies, .. } = Tally::count(own, run.precision());
+            let own = || run.flows.rows().iter().filter(|flow| flow.kind == *kind);
+            let Tally { offered, ok, shed, latencies, .. } =
+                Tally::count(own().filter(|flow| !is_cut_off(flow)), run.precision());
+            let (finished, cut_off) = (offered - shed, own().filter(is_cut_off).count() as u64);
+            let durations = run.flow_durations.rows().iter().filter(|flow| flow.kind == *kind);
+            let durations = Tally::count(durations, run.precision()).latencies;
+            let [duration_p50_ms, duration_p99_ms] = [0.5, 0.99].map(|q| durations.quantile_ms(q));
             let [p50_ms, p99_ms, max_ms] = [0.5, 0.99, 1.0].map(|q| latencies.quantile_ms(q));
             let name = run.scenario.operation_name(*kind);
-            Self { name, offered, ok, failed: offered - ok - shed, shed, p50_ms, p99_ms, max_ms }
+            Self {
+                name,
+                offered,
+                started: finished + cut_off,
+                finished,
+                cut_off,
+                ok,
+                failed: finished - ok,
+                shed,
+                p50_ms,
+                p99_ms,
+                max_ms,
+                duration_p50_ms,
+                duration_p99_ms,
+            }
         });
         all.collect()
     }
 
-    fn latencies(&self) -> [String; 3] {
-        [self.p50_ms, self.p99_ms, self.max_ms].map(|ms| ms.map_or_else(|| "–".to_owned(), time))
+    fn latencies(&self) -> [String; 5] {
+        [self.p50_ms, self.p99_ms, self.max_ms, self.duration_p50_ms, self.duration_p99_ms]
+            .map(|ms| ms.map_or_else(|| "–".to_owned(), time))
     }
 
     pub(crate) fn line(&self) -> String {
-        let [p50, p99, max] = self.latencies();
+        let [p50, p99, max, whole_p50, whole_p99] = self.latencies();
+        let cut_off =
+            if self.cut_off > 0 { format!(", {} cut off", thousands(self.cut_off)) } else { String::new() };
         format!(
-            "{} ({} of {} ok): p50 {p50}, p99 {p99}, max {max}",
+            "{} ({} of {} ok{cut_off}): p50 {p50}, p99 {p99}, max {max}; duration p50 {whole_p50}, p99 {whole_p99}",
             self.name,
             thousands(self.ok),
-            thousands(self.offered)
+            thousands(self.started + self.shed)
         )
     }
 }
 
 pub(crate) fn flows(run: &RunDirectory) -> Table {
-    let columns = &["flow", "offered", "ok", "failed", "shed", "p50", "p99", "max"];
+    let columns = &[
+        "flow",
+        "started",
+        "ok",
+        "failed",
+        "cut off",
+        "shed",
+        "p50",
+        "p99",
+        "max",
+        "duration p50",
+        "duration p99",
+    ];
     Table::of(columns, &FlowFigures::all(run), usize::MAX, |flow| {
-        let counts = [flow.offered, flow.ok, flow.failed, flow.shed].map(thousands);
+        let counts = [flow.started, flow.ok, flow.failed, flow.cut_off, flow.shed].map(thousands);
         [flow.name.to_owned()].into_iter().chain(counts).chain(flow.latencies()).collect()
     })
 }
@@ -129,9 +173,20 @@ pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
             counted(shed, "flow")
         )
     });
+    let cut_off = run.flows.rows().iter().filter(is_cut_off).count() as u64;
+    let cut_off = (cut_off > 0
+        && run.manifest.interrupted.is_none()
+        && !run.scenario.faults.iter().any(|fault| fault.begins_trial()))
+    .then(|| {
+        format!(
+            "the end of the run cut off {}; raise client.timeouts.convergence to wait longer",
+            counted(cut_off, "flow")
+        )
+    });
     loadgen_record::statuses::warning(&run.statuses)
         .into_iter()
         .chain(run.traffic.warnings())
         .chain(busy)
+        .chain(cut_off)
         .collect()
 }

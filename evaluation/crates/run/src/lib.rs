@@ -180,6 +180,8 @@ pub struct RunDirectory {
     pub traffic: Traffic,
     /// Each flow as one operation. Its steps are in the history.
     pub flows: Arc<Table<Operation>>,
+    /// The same with their time on the clock, if that was recorded.
+    pub flow_durations: Arc<Table<Operation>>,
     /// What became of the user's own rules and commands.
     pub properties: Properties,
     /// The calls between members, if they were observed.
@@ -306,7 +308,8 @@ impl RunDirectory {
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
             traffic: Traffic::read(path)?,
-            flows: traffic::read_flows(path, &scenario, storage)?.into(),
+            flows: traffic::read_flows(&path.join(file::FLOWS), &scenario, storage)?.into(),
+            flow_durations: traffic::read_flows(&path.join(file::FLOW_DURATIONS), &scenario, storage)?.into(),
             properties: Properties::read(path)?,
             calls: RecordedCalls::read(path)?,
             problems,
@@ -350,6 +353,7 @@ impl RunDirectory {
             statuses: Vec::new(),
             traffic: Traffic::default(),
             flows: Table::new(&Storage::Memory).into(),
+            flow_durations: Table::new(&Storage::Memory).into(),
             properties: Properties::default(),
             calls: RecordedCalls::default(),
         }
@@ -376,6 +380,14 @@ impl RunDirectory {
     /// The stages, with their beginnings and ends.
     pub fn phases(&self) -> Phases {
         Phases::of(&self.scenario.load.stages)
+    }
+
+    /// The corners of the scheduled rate of requests up to `end_s`. It is 0 if responses decide it.
+    pub fn request_rate_corners(&self, end_s: f64) -> Vec<(f64, f64)> {
+        let load = &self.scenario.load;
+        let each =
+            if load.flows.values().any(|flow| flow.varies) { 0.0 } else { load.requests_per_arrival() };
+        self.phases().rate_corners(end_s).into_iter().map(|(at_s, rate)| (at_s, rate * each)).collect()
     }
 
     /// When the load ended, s: with the last stage or, if the run was ended early, with the last operation that was

@@ -72,6 +72,112 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
     );
 }
 
+/// What `try` ends with, prints and sends for this `[client]`.
+fn tried(client: &str) -> (i32, String, Vec<String>) {
+    let server = Server::start(None);
+    let (code, printed) =
+        project(&format!("node.address = '{}'\n[client]\n{client}", server.url)).output(&["try"]);
+    let seen = server.take().into_iter().map(|one| {
+        let cookie = if one.headers().contains_key("cookie") { " with a cookie" } else { "" };
+        format!("{}{cookie} {}", one.uri(), String::from_utf8_lossy(one.body())).trim().to_owned()
+    });
+    (code, printed, seen.collect())
+}
+
+#[test]
+fn steps_repeat_are_skipped_and_follow_links_of_their_page() {
+    let (code, printed, seen) = tried(
+        r#"
+        flows.a.values.n = "0"
+        flows.a.steps = [{ request = "count", until = "n == 2" }, { request = "count", when = "n > 2" }, "list", "more"]
+        http.count = { request = "GET /{{ n }}", save.n = "n | int + 1" }
+        http.list = { request = "GET /shop/list", expect = "text | css('a') == 'é'", save.link = "text | css('a', 'href')" }
+        http.more = { request = "POST {{ link }}", form = { z = "1", a = "2" } }
+        "#,
+    );
+    assert_eq!(
+        (code, seen.join(", ").as_str()),
+        (0, "/0, /1, /shop/list, /shop/list?page=2 z=1&a=2"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_user_logs_in_again_and_keeps_a_renewed_token() {
+    let client = r#"
+        http.login = { request = "POST /login", save.token = "body.token" }
+        http.renew = { request = "POST /login?again", save.token = "body.token" }
+        http.spend.request = "GET /once?{{ token[-1] }}"
+        flows.start = { steps = ["login"], once = true, again_on = 401 }
+        flows.a.steps = ["spend", "spend", "renew"]
+        flows.b.steps = ["spend"]
+        "#;
+    assert!(tried(client).1.contains("keep = [\"token\"]"));
+    let (code, printed, seen) = tried(&format!("{client}flows.a.keep = ['token']"));
+    assert_eq!(
+        (code, seen.join(" ").as_str()),
+        (0, "/login /once?1 /once?1 /login /once?4 /login?again /once?6"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_new_visitor_lacks_the_cookies_that_its_user_keeps() {
+    let (_, printed, seen) = tried(
+        r#"
+        http = { enter = { request = "POST /enter", expect = 302 }, home.request = "GET /" }
+        flows.start = { steps = ["enter"], once = true }
+        flows.a = { steps = ["home"], new_visitor = true }
+        flows.b.steps = ["home"]
+        "#,
+    );
+    assert_eq!(seen, ["/enter", "/", "/ with a cookie"], "{printed}");
+}
+
+#[test]
+fn flows_that_are_cut_off_are_counted_and_leave_their_limit_undecided() {
+    let project = project(
+        r#"
+        load = { clients = 50, timeout = "60s" }
+        [client]
+        timeouts.convergence = "6s"
+        flows.buy.steps = [{ request = "home", when = "client is odd" }, { think = "1h" }, "home"]
+        http.home.request = "GET /"
+        "#,
+    );
+    let run = run(&project, &Server::start(None), &["--limit=buy.p99 < 1m"]);
+    run.exits(3).shows("warnings", "cut off 25 flows");
+    assert_eq!(["flows.started", "flows.finished"].map(|path| run.values(path)), [[50], [25]]);
+}
+
+#[test]
+fn a_missed_deadline_is_a_violation_an_empty_list_a_failure_and_a_mistake_neither() {
+    let server = Server::start(None);
+    let project = project(
+        r#"
+        load = { clients = 100, timeout = "60s" }
+        [client]
+        flows.job.steps = [{ request = "poll", until = "body.done", timeout = "200ms", otherwise = "violation" }]
+        flows.pick.steps = ["list", "item"]
+        http.poll.request = "GET /"
+        http.list = { request = "GET /", save.ids = "text | regex_all('[0-9]')" }
+        http.item.request = "GET /{{ ids | random }}"
+        "#,
+    );
+    let ran = run(&project, &server, &[]);
+    ran.exits(1).shows("errors.example", "not empty").shows("reasons", "expected body.done within 200ms");
+    let (code, printed) = project.output(&[
+        "run",
+        "scenario.toml",
+        "--url",
+        &server.url,
+        "--rate=20",
+        "--duration=9s",
+        "--set=client.http.list.expect=text | lenght",
+    ]);
+    assert!(code > 1 && printed.contains("unknown filter"), "{code}: {printed}");
+}
+
 #[test]
 fn a_rule_that_never_matched_is_pointed_out_and_a_grpc_error_fails() {
     let server = Server::start(None);

@@ -133,6 +133,7 @@ async fn answer(request: Request<Incoming>, seen: Seen) -> Result<Response<Full<
     let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
     let path = head.uri.path().to_owned();
     let echo = format!("{} {:?} {}", head.uri, head.headers, String::from_utf8_lossy(&body));
+    let is_repeat = path == "/once" && seen.lock().unwrap().iter().any(|one| *one.uri() == head.uri);
     let count = {
         let mut seen = seen.lock().unwrap();
         seen.push(Request::from_parts(head, body));
@@ -152,6 +153,10 @@ async fn answer(request: Request<Incoming>, seen: Seen) -> Result<Response<Full<
             (response.header("set-cookie", format!("user=u{count}")), Vec::new())
         }
         "/page" => (response, format!("<p><a href='/item?{count}'>new</a></p>{}", " ".repeat(20_000)).into()),
+        "/shop/list" => {
+            (response.header("content-type", "text/html; charset=latin1"), b"<a href=?page=2>\xe9</a>".into())
+        }
+        "/once" if is_repeat => (response.status(401), Vec::new()),
         "/grpc" => (response.header("grpc-status", "5"), Vec::new()),
         "/echo" => (response.status(400), echo.into()),
         "/silent" if count % 5 == 0 => std::future::pending().await,

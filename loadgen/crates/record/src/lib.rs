@@ -118,6 +118,9 @@ pub mod file {
     /// Each flow as one operation, in the format of [`HISTORY`].
     #[doc(hidden)]
     pub const FLOWS: &str = "flows.bin";
+    /// The same with their time on the clock.
+    #[doc(hidden)]
+    pub const FLOW_DURATIONS: &str = "flow-durations.bin";
     /// How long writes spent in each stage: [`super::StageSample`].
     pub const STAGES: &str = "stages.csv";
     /// The directory of each node at the end: [`super::Readback`].

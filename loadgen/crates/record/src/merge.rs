@@ -42,9 +42,11 @@ pub fn merge_named(
     let counts = parts.iter().map(|part| statuses::read(part)).collect::<Result<Vec<_>, _>>()?;
     statuses::write(run, counts.concat())?;
     Traffic::write(run, &parts.iter().map(|part| Traffic::read(part)).collect::<Result<Vec<_>, _>>()?)?;
-    let flows = there(parts, file::FLOWS)?;
-    if !flows.is_empty() {
-        merge_histories(&flows, &run.join(file::FLOWS))?;
+    for name in [file::FLOWS, file::FLOW_DURATIONS] {
+        let flows = there(parts, name)?;
+        if !flows.is_empty() {
+            merge_histories(&flows, &run.join(name))?;
+        }
     }
     let whole = merge_histories(&there(parts, file::HISTORY)?, &run.join(file::HISTORY))?;
     merge_latencies(&there(parts, file::LATENCY)?, &run.join(file::LATENCY), started, names)?;

@@ -218,7 +218,7 @@ pub struct Execution {
     pub ending: Ending,
     /// Its exit code, if it exited.
     pub code: Option<i32>,
-    /// The end of its output.
+    /// The end of its output; for a failed command, the part with the cause.
     pub output: String,
 }
 

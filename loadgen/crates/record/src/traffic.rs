@@ -168,19 +168,23 @@ impl Traffic {
     }
 }
 
-/// The flows of a run that have ended or were shed. Each lasts as long as its requests together, without think time.
+/// Whether the run has ended before this flow.
+pub fn is_cut_off(flow: &Operation) -> bool {
+    flow.sent_ns().is_some() && flow.done_ns().is_none()
+}
+
+/// The flows in a run's `flows.bin` or `flow-durations.bin`.
 ///
 /// # Errors
 /// If their file is there and cannot be read.
 pub fn read_flows(
-    folder: &Path,
+    path: &Path,
     scenario: &Scenario,
     storage: &Storage,
 ) -> Result<Table<Operation>, RecordError> {
-    let path = folder.join(file::FLOWS);
     let mut flows = Table::new(storage);
     if path.metadata().is_ok_and(|about| about.len() > 0) {
-        for flow in Operations::open(&path, scenario.operation_names())? {
+        for flow in Operations::open(path, scenario.operation_names())? {
             flows.push(flow?);
         }
     }

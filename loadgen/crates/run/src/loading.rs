@@ -109,11 +109,13 @@ pub(crate) async fn load(
             Some(supervisor.clone()),
         );
         let idempotent = Duplicate::default().requests(&scenario.cluster);
+        let has_deadlines =
+            scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.has_deadlines());
         injector.generators =
-            Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent });
+            Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent, has_deadlines });
         injector.calls.clone_from(&calls);
         if options.has_trials() {
-            let steady = Steady { tally, controls, rules, supervisor, period: 0.into() };
+            let steady = Steady { tally, controls, rules, supervisor, has_deadlines, period: 0.into() };
             let course =
                 Box::pin(Trials { options, folder, cluster, injector, evidence, steady, start }.run()).await;
             ending.send_replace(true);

@@ -29,6 +29,8 @@ pub struct RunOptions {
     pub awaits_writes: bool,
     /// Also record latencies in a separate file, for other tools. The history contains them anyway.
     pub latencies: bool,
+    /// Copy the scenario's programs into the run directory. Without this, only the system under test reads them.
+    pub copies_sources: bool,
     /// How the load is watched.
     pub watch: WatchOptions,
     /// The search of which the run is a part.
@@ -48,6 +50,7 @@ impl RunOptions {
             flush: true,
             awaits_writes: false,
             latencies: true,
+            copies_sources: true,
             watch: WatchOptions::default(),
             search: None,
         }

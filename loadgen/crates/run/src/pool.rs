@@ -115,6 +115,7 @@ impl Tally {
         let mut all = Observed { period, ..Observed::default() };
         for one in self.observed.lock().values().filter(|one| one.period == period) {
             all.answers.extend_from_slice(&one.answers);
+            all.earlier_flows = all.earlier_flows.plus(one.earlier_flows);
             all.slowest_s = all.slowest_s.max(one.slowest_s);
         }
         all

@@ -123,7 +123,7 @@ fn axes(scenario: &Table) -> Vec<(String, Vec<Value>)> {
 
 /// The keys of `[matrix]`, each with its values. The names of tables in it are parts of keys.
 fn find_axes(table: &Table, parents: &str, axes: &mut Vec<(String, Vec<Value>)>) {
-    for (name, value) in table {
+    for (name, value) in BTreeMap::from_iter(table) {
         let key = if parents.is_empty() { name.clone() } else { format!("{parents}.{name}") };
         match value {
             Value::Table(inner) => find_axes(inner, &key, axes),

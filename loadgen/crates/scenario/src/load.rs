@@ -44,6 +44,10 @@ pub struct Load {
 pub struct FlowLoad {
     /// Its requests.
     pub steps: Vec<OperationId>,
+    /// Those that no condition skips.
+    pub certain: Vec<OperationId>,
+    /// Whether conditions decide how many requests it sends.
+    pub varies: bool,
     /// The sum of its mean think times.
     pub think: Duration,
 }

@@ -72,6 +72,7 @@ pub fn tables() -> Vec<&'static Table> {
         request::ResponseKeys::table(),
         form::UploadKeys::table(),
         flow::FlowKeys::table(),
+        flow::StepKeys::table(),
         workload::WorkloadKeys::table(),
         checks::CheckKeys::table(),
         logs::LogKeys::table(),

@@ -65,8 +65,10 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
     let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
     let lateness = OnceCell::new();
     let measure = |limit: &Limit, place: usize, stalls: &Stalls| {
-        let due = run.flows.rows().iter().filter(|flow| windows.contains(flow, limit.window));
-        if let Some(measured) = flows::measure(limit, due, &run.scenario, stalls, run.precision()) {
+        let is_due = |flow: &Operation| windows.contains(flow, limit.window);
+        if let Some(measured) =
+            flows::measure(limit, run.flows.rows(), is_due, &run.scenario, stalls, run.precision())
+        {
             return measured;
         }
         let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };

@@ -1,6 +1,9 @@
 //! Decides from the files that were read whether each side ran its own code.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use super::SIDES;
 
@@ -83,9 +86,23 @@ pub(super) enum Gap {
     #[error("both sides seem to run the same code: neither read a file in which they differ")]
     Unchanged,
     #[error(
-        "only node.prepare read the checkouts: both sides run the same code unless it installs what the nodes run"
+        "only node.prepare read the changed files: both sides run the same code unless it installs what the nodes run"
     )]
     Indirect,
+}
+
+/// Whether a file may be part of what the nodes run, and is no document, test or setting of a tool.
+pub(super) fn may_run(name: &Path) -> bool {
+    let text = name.to_string_lossy().to_lowercase();
+    let file = text.rsplit('/').next().unwrap_or_default();
+    let is_aside = [".git", ".ci", "doc/", "docs/", "readme", "changelog"]
+        .iter()
+        .any(|start| text.starts_with(start))
+        || [".md", ".rst", ".adoc", ".png", ".jpg", ".svg", "license"].iter().any(|end| file.ends_with(end))
+        || ["_test.", ".test.", ".spec."].iter().any(|part| file.contains(part))
+        || file.starts_with("test_")
+        || text.split('/').any(|folder| matches!(folder, "test" | "tests"));
+    !is_aside
 }
 
 /// The most serious gap. With `is_reinstalled`, each build has to replace files of the other side's.
@@ -108,8 +125,9 @@ pub(super) fn gap(sides: &[Evidence; 2], is_reinstalled: bool) -> Option<Gap> {
     if sides.iter().flat_map(Evidence::all).all(|reads| reads.changed.is_empty() && !reads.has_distinct) {
         return Some(Gap::Unchanged);
     }
-    (is_reinstalled && sides.iter().any(|one| one.runs.iter().all(|run| !run.has_own)))
-        .then_some(Gap::Indirect)
+    (is_reinstalled
+        && sides.iter().any(|one| one.runs.iter().all(|run| !run.has_built && run.changed.is_empty())))
+    .then_some(Gap::Indirect)
 }
 
 #[cfg(test)]
@@ -141,6 +159,12 @@ mod tests {
     fn a_change_that_nothing_reads_is_told_from_a_checkout_that_nothing_reads() {
         assert_eq!(gap(&[side(None, own()), side(None, own())], false), Some(Gap::Unchanged));
         assert_eq!(gap(&[side(None, own()), side(None, Reads::default())], false), Some(Gap::Unused("head")));
+    }
+
+    #[test]
+    fn documents_and_tests_need_not_be_read() {
+        let names = ["README.md", "api/cart_test.go", ".github/ci.yml", "shop/latest.py", "requirements.txt"];
+        assert_eq!(names.map(|name| may_run(name.as_ref())), [false, false, false, true, true]);
     }
 
     #[test]

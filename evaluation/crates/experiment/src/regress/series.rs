@@ -119,7 +119,9 @@ fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::
 
 /// Records one run of a system that is already built. It is what [`Stage::command`] starts.
 pub(super) fn prepared_run(file: &Path, out: PathBuf) -> anyhow::Result<ExitCode> {
-    child::reply(child::options(file, out, true).and_then(|options| child::record(options, None)).map(drop))
+    // Reading a source for its copy would look as if the system ran it.
+    let record = |options| child::record(loadgen_run::RunOptions { copies_sources: false, ..options }, None);
+    child::reply(child::options(file, out, true).and_then(record).map(drop))
 }
 
 #[cfg(test)]

@@ -243,10 +243,11 @@ impl Stage {
             Some(gap @ Gap::Foreign { .. }) if !self.allow_same => anyhow::bail!("{gap}; {IF_INTENDED}"),
             Some(gap @ Gap::Unchanged) => {
                 let changed = self.trees.iter().flat_map(|trees| &trees.changed);
+                let has_code = changed.clone().any(|name| evidence::may_run(name));
                 let names = listed(changed.map(|name| name.display().to_string()));
-                self.warn(format!("{gap} ({names})"), false);
+                self.warn(format!("{gap} ({names})"), has_code);
             }
-            Some(gap) => self.warn(gap.to_string(), gap != Gap::Indirect),
+            Some(gap) => self.warn(gap.to_string(), true),
             None => {}
         }
         Ok(Review::Continue)

@@ -84,8 +84,8 @@ impl Trees {
             let names = self.roots.iter().filter_map(|root| name_in(root, file));
             let Some(name) = names.min_by_key(|name| name.components().count()) else { continue };
             let [own, other] = [side, 1 - side].map(|side| self.roots[side].join(&name));
-            // Tools may read both versions, as git does with two folders of one repository. But a source of a checkout may
-            // have been read only for the copy in the run directory.
+            // Tools may read both versions, as git does with two folders of one repository. But in a checkout, reading
+            // a source does not show that it runs.
             let is_excused = files.contains(&own) && !(is_checkout && self.sources[side].contains(&name));
             if name.starts_with(".git") || name.ends_with(".gitignore") || name.ends_with(".gitattributes") {
                 reads.has_git = true;

@@ -116,7 +116,7 @@ impl Data {
             rows_a_decade: heat_map::ROWS_A_DECADE,
             lowest_ms: heat_map::LOWEST_MS,
             warmups: run.phases().warmups(),
-            scheduled: run.phases().rate_corners(end_s),
+            scheduled: run.request_rate_corners(end_s),
             operations: operations(run, assessment, columns, column_s),
             gap_s: GAP_S * thinned(run) as f64,
             nodes: nodes(run),

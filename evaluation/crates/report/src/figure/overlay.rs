@@ -165,7 +165,7 @@ fn rates(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
     let widest = all().map(|column| column.width_s).fold(0.0, f64::max);
     let heading = format!("Throughput (requests/s, per {})", duration(widest * 1e3));
     plot::heading(drawing, y, &heading, &legend);
-    let corners = traces.first().map(|t| t.run.phases().rate_corners(x.values().1)).unwrap_or_default();
+    let corners = traces.first().map(|t| t.run.request_rate_corners(x.values().1)).unwrap_or_default();
     let ceiling = timeline::ceiling(&corners, all().map(goodput));
     each(drawing, traces, y + 12.0, |drawing, place, top| {
         let (trace, columns) = &series[place];

@@ -83,6 +83,7 @@ fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
 fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
     let columns = columns(&assessment.series);
     let mut legend: Vec<(Mark, Ink, &str)> = std::iter::once((Mark::Dashes, palette::OFFERED, "scheduled"))
+        .filter(|_| !run.scenario.load.flows.values().any(|flow| flow.varies))
         .chain(OutcomeKind::ALL.map(|kind| (Mark::Fill, super::theme::outcome_ink(kind), kind.name())))
         .collect();
     let named = longest(&assessment.failovers);
@@ -99,7 +100,7 @@ fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: 
     let strip = Strip::place(&notes, &x);
     let top = y + 12.0 + strip.height();
 
-    let corners = run.phases().rate_corners(x.values().1);
+    let corners = run.request_rate_corners(x.values().1);
     let ceiling = ceiling(&corners, columns.iter().map(Column::total));
     let plot = Plot { x, y: Scale::linear((0.0, ceiling), (top + RATES, top)) };
     plot.linear_grid(drawing, 5, |v| thousands(v as u64));

@@ -50,6 +50,12 @@ impl Part {
         self.index
     }
 
+    /// The number of parts.
+    #[doc(hidden)]
+    pub fn parts(self) -> u32 {
+        self.of
+    }
+
     /// Whether this user belongs to it.
     pub fn has(self, user: u32) -> bool {
         user % self.of == self.index

@@ -2,20 +2,54 @@
 
 use loadgen_scenario::{Implied, Limit, Metric, OutcomeKind, Scenario};
 
-use super::{LimitReport, Measured, Population, Stalls};
-use crate::{Operation, quantity::counted, statistics::Precision, table::Rows, traffic::Traffic};
+use super::{LimitReport, Measured, Population, Range, Stalls};
+use crate::{
+    Operation,
+    quantity::counted,
+    statistics::Precision,
+    table::Rows,
+    traffic::{Traffic, is_cut_off},
+};
 
-/// Measures a limit on these flows, if it is about a flow.
+/// Measures a limit on the flows that are due, if it is about a flow. Those that were cut off might have ended in any way.
 pub fn measure(
     limit: &Limit,
-    flows: impl Iterator<Item = Operation>,
+    flows: Rows<'_, Operation>,
+    is_due: impl Fn(&Operation) -> bool,
     scenario: &Scenario,
     stalls: &Stalls,
     precision: Precision,
 ) -> Option<Measured> {
     let kind = limit.operation.filter(|kind| scenario.load.flows.contains_key(kind))?;
-    let own = flows.filter(|flow| flow.kind == kind);
-    Some(Population::of_scenario(own, scenario, stalls, precision).measure(limit))
+    let own = || flows.iter().filter(|flow| flow.kind == kind && is_due(flow));
+    let assuming = |end: Option<(OutcomeKind, i64)>| {
+        let ended = own().filter_map(|flow| match is_cut_off(&flow) {
+            true => end.map(|(outcome, wait_ns)| {
+                Operation::new(kind, outcome, flow.due_ns, Some(flow.due_ns), Some(flow.due_ns + wait_ns))
+            }),
+            false => Some(flow),
+        });
+        Population::of_scenario(ended, scenario, stalls, precision).measure(limit)
+    };
+    let (finished, cut_off) = (assuming(None), own().filter(is_cut_off).count() as u64);
+    if cut_off == 0 {
+        return Some(finished);
+    }
+    let note = format!("the end of the run cut off {}", counted(cut_off, "flow"));
+    let Measured::Between { mut value, shown, samples } = finished else {
+        return Some(Measured::Undecided(note));
+    };
+    for end in [
+        (OutcomeKind::Ok, 0),
+        (OutcomeKind::Failed, 0),
+        (OutcomeKind::Unknown, scenario.load.timeout.as_nanos() as i64),
+    ] {
+        if let Measured::Between { value: Range { least, most, own }, .. } = assuming(Some(end)) {
+            value =
+                Range { least: value.least.min(least), most: value.most.max(most), own: value.own.min(own) };
+        }
+    }
+    Some(Measured::Between { value, shown: format!("{shown}, and {note}"), samples })
 }
 
 /// Leaves undecided what shed flows may have broken, if the users were too few even for the system at its quickest.
@@ -23,10 +57,14 @@ pub fn excuse_lack_of_users(reports: &mut [LimitReport], flows: Rows<'_, Operati
     let per_request_s = flows.iter().filter_map(|flow| {
         Some(flow.latency_ns()? as f64 / 1e9 / scenario.load.flows.get(&flow.kind)?.steps.len() as f64)
     });
-    let count = |outcome| flows.iter().filter(|flow| flow.outcome == outcome).count();
+    let count = |outcome| flows.iter().filter(|flow| flow.outcome == outcome && !is_cut_off(flow)).count();
+    // A step that repeats occupies its user for longer than its requests show.
+    let varies = scenario.load.flows.values().any(|flow| flow.varies);
     // If the system has failed more flows than were shed, that is the main cause.
     if count(OutcomeKind::Shed) <= count(OutcomeKind::Failed) + count(OutcomeKind::Unknown)
-        || !per_request_s.reduce(f64::min).is_some_and(|quickest| scenario.load.is_short_of_users(quickest))
+        || !per_request_s
+            .reduce(f64::min)
+            .is_some_and(|quickest| varies || scenario.load.is_short_of_users(quickest))
     {
         return;
     }

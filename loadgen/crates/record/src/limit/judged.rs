@@ -78,11 +78,13 @@ impl Judged {
         let is_late = latest_ms > LATEST_MS
             && !stalls.locates(latest_ms)
             && scenario.pass.implied.contains(&Implied::InTime);
-        let ended = read_flows(folder, scenario, storage)?;
+        let ended = read_flows(&folder.join(file::FLOWS), scenario, storage)?;
         let judge = |limit: &Limit| {
             let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
-                let due = ended.rows().iter().filter(|flow| scenario.load.is_measured(flow.due_ns));
-                if let Some(measured) = flows::measure(limit, due, scenario, stalls, storage.precision()) {
+                let is_due = |flow: &crate::Operation| scenario.load.is_measured(flow.due_ns);
+                if let Some(measured) =
+                    flows::measure(limit, ended.rows(), is_due, scenario, stalls, storage.precision())
+                {
                     return measured;
                 }
                 let count = || Population::of_scenario(measured(), scenario, stalls, storage.precision());

@@ -245,12 +245,25 @@ async fn try_named(
             continue;
         };
         op.value = number.into();
-        let mut values = client.begin(flow, Turn::default(), node, &op);
-        for (index, request) in flow.requests().enumerate() {
-            console::print(&format!("flow {f}, step {} of {}: {request}\n", index + 1, flow.steps.len()))?;
-            op.f = request;
+        let mut run =
+            client.begin(flow, Turn::default(), node, &op).context("a flow needs HTTP templates")?;
+        let began = Instant::now();
+        while let Some(next) = run.next_step() {
+            op.f = flow.steps[next.index].request;
+            match next.is_repeated {
+                true => sleep(next.pause[1]).await,
+                false => console::print(&format!(
+                    "flow {f}, step {} of {}: {}\n",
+                    next.index + 1,
+                    flow.steps.len(),
+                    op.f
+                ))?,
+            }
             let deadline = Instant::now() + custom.client.timeouts.setup;
-            check(&op, client.step(Turn::default(), node, &op, &mut values, deadline).await)?;
+            match run.send(Turn::default(), deadline, || Some(began)).await {
+                answered if run.has_failed() || system.failure().is_some() => check(&op, answered)?,
+                answered => show((node, &answered)),
+            }
         }
     }
     client.traffic().1.warnings().for_each(console::aside);

@@ -1,4 +1,4 @@
-//! Has the load generators send requests twice.
+//! Has the load generators send requests twice, and tells them of faults.
 
 use loadgen_cluster::{
     Cluster,
@@ -18,9 +18,18 @@ pub(crate) struct Generators {
     pub(crate) tally: Tally,
     /// The requests that may be sent twice.
     pub(crate) idempotent: Vec<&'static str>,
+    /// Whether their flows have deadlines, which count from the last heal.
+    pub(crate) has_deadlines: bool,
 }
 
 impl Generators {
+    /// Tells them that a fault begins or has ended, if they need to know.
+    pub(super) fn note(&self, control: Control) {
+        if self.has_deadlines {
+            let _ = self.controls.send(control);
+        }
+    }
+
     pub(super) fn effect(&self, fault: &Duplicate) -> Box<dyn Effect> {
         Box::new(Duplicating {
             generators: self.clone(),

@@ -9,6 +9,7 @@ use loadgen_scenario::{
     Target,
     fault::{Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
 };
+use loadgen_workload::generator::feedback::Control;
 use parking_lot::Mutex;
 use tokio::{
     sync::Barrier,
@@ -124,11 +125,13 @@ impl Injection<'_> {
     /// Takes each step on all of these nodes at once.
     async fn run_together(&self, claims: Vec<Claim>, barrier: Option<&Barrier>) {
         let faults = join_all(claims.into_iter().map(|claim| self.prepare(claim))).await;
-        let Injector { calls, start, .. } = self.injector;
+        let Injector { calls, generators, start, .. } = self.injector;
+        generators.iter().for_each(|all| all.note(Control::Injected));
         calls.iter().for_each(|calls| calls.note_injection(self.number, start.elapsed()));
         join_all(faults.iter().map(|fault| self.inject(fault, barrier))).await;
         join_all((1..).zip(&faults).map(|(place, fault)| self.stay(place, fault))).await;
         let effects = join_all(faults.into_iter().map(|fault| self.heal(fault))).await;
+        generators.iter().for_each(|all| all.note(Control::Healed));
         calls.iter().for_each(|calls| calls.note_heal(self.number, start.elapsed()));
         let healthy = |node| self.is_healthy(node);
         for verified in

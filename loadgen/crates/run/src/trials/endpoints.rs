@@ -28,6 +28,8 @@ struct Expected {
     successes: Option<u64>,
     /// Its successes and relapses in the earlier periods of this trial.
     earlier: (u64, u64),
+    /// Whether the load may rightly never send it.
+    is_conditional: bool,
 }
 
 impl Expected {
@@ -36,6 +38,9 @@ impl Expected {
     }
 
     fn works(&self, answers: &Answers) -> bool {
+        if self.is_conditional && answers.failed == 0 {
+            return answers.ok >= answers.pending;
+        }
         if !self.is_reliable() {
             return answers.ok > 0;
         }
@@ -67,6 +72,8 @@ impl<'a> Endpoints<'a> {
             endpoint: (id, None),
             successes: id.built_in().is_none().then_some(0),
             earlier: (0, 0),
+            is_conditional: load.mix.get(&id).is_none_or(|weight| *weight == 0)
+                && !load.flows.iter().any(|(flow, about)| load.sends(*flow) && about.certain.contains(&id)),
         };
         let mut endpoints =
             Self { scenario, expected: sent.into_iter().map(expect).collect(), replicas: replicas as usize };
@@ -123,6 +130,10 @@ impl<'a> Endpoints<'a> {
     /// Whether these answers are enough to tell which requests are reliable.
     pub(super) fn has_baseline(&self, observed: &Observed) -> bool {
         self.expected.iter().all(|one| one.successes.is_none() || observed.at(one.endpoint).ok >= BASELINE)
+    }
+
+    pub(super) fn has_flows(&self) -> bool {
+        !self.scenario.load.flows.is_empty()
     }
 
     /// For how long the users of a flow may think: twice their mean.

@@ -3,7 +3,10 @@
 use std::{cell::Cell, time::Duration};
 
 use loadgen_record::trials::State;
-use loadgen_workload::generator::feedback::{Control, Observed};
+use loadgen_workload::generator::{
+    REPORT_PERIOD,
+    feedback::{Control, Observed},
+};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, sleep},
@@ -26,6 +29,8 @@ pub(crate) struct Steady<'a> {
     pub(crate) controls: mpsc::UnboundedSender<Control>,
     pub(crate) rules: Option<&'a Rules>,
     pub(crate) supervisor: &'a Supervisor,
+    /// Whether flows must end within some time of the last heal.
+    pub(crate) has_deadlines: bool,
     /// The number of the period in which the generators count.
     pub(crate) period: Cell<u64>,
 }
@@ -64,8 +69,11 @@ impl Steady<'_> {
     ) -> Result<(), Unsteady> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
+            // Jobs that are stuck occupy the users that the requests need.
+            self.until_deadlines_are_decided().await;
             self.until_requests_work(endpoints, limit).await?;
             self.tell(Control::Ask(Vec::new()));
+            self.until_deadlines_are_decided().await;
             let Some(rules) = self.rules else { return Ok(()) };
             rules.until_commands_succeed(limit, is_start).await
         };
@@ -92,8 +100,24 @@ impl Steady<'_> {
     ) {
         self.pause_load(true);
         let began = Instant::now();
-        let is_busy = || began.elapsed() < endpoints.think() || self.tally.total().in_flight > 0;
+        if endpoints.has_flows() {
+            self.watch_anew();
+            sleep(2 * REPORT_PERIOD).await;
+        }
+        let is_busy = || self.observed().earlier_flows.all + self.tally.total().in_flight > 0;
         while is_busy() && began.elapsed() < limit && !*stop.borrow() {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Waits for the flows with a deadline that are in progress. The next fault would restart their time.
+    async fn until_deadlines_are_decided(&self) {
+        if !self.has_deadlines {
+            return;
+        }
+        self.watch_anew();
+        sleep(2 * REPORT_PERIOD).await;
+        while self.observed().earlier_flows.with_deadline > 0 {
             sleep(POLL_INTERVAL).await;
         }
     }

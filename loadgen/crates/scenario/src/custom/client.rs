@@ -173,8 +173,11 @@ impl Client {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
                 let (mut requests, is_named) = requests(&http, ports, &settings, model)?;
-                flows =
-                    keys.flows().map(|table| flow::read(&table, &requests)).transpose()?.unwrap_or_default();
+                flows = keys
+                    .flows()
+                    .map(|table| flow::read(&table, &requests, &settings.data))
+                    .transpose()?
+                    .unwrap_or_default();
                 for (name, request) in &mut requests {
                     request.weight =
                         request.weight.or(flows.values().any(|flow| flow.has(name)).then_some(0));
@@ -214,7 +217,12 @@ impl Client {
         if route == Route::Leader && !has_status {
             return Err(keys.invalid("route", "no leader is known", super::NEEDS_STATUS));
         }
-        let timeouts = Timeouts::read(&TimeoutKeys::within(keys, "timeouts")?)?;
+        let mut timeouts = Timeouts::read(&TimeoutKeys::within(keys, "timeouts")?)?;
+        // The end of a run must not cut off a flow before its deadline.
+        timeouts.convergence = flows
+            .values()
+            .filter_map(Flow::deadline)
+            .fold(timeouts.convergence, |most, own| most.max(2 * own));
         let fails_over = keys.failover()?;
         Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named, flows })
     }

@@ -1,32 +1,35 @@
 //! The filters that take values from a page: `css` and `regex`.
 
 use std::{
+    cell::RefCell,
     collections::HashMap,
     sync::{Arc, LazyLock, Mutex, PoisonError},
 };
 
-use html_escape::decode_html_entities;
 use minijinja::{Environment, Error, ErrorKind, Value};
-use regex_lite::Regex;
-use tl::{HTMLTag, Node, Parser};
+use regex_lite::{Captures, Regex};
+use scraper::{Html, Selector};
 
 /// The maximum number of compiled patterns that a template keeps.
 const MAX_PATTERNS: usize = 16;
-/// A combinator, a name, or a test of an attribute.
-static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
-    let attribute = r#"\[\s*([\w:.-]+)\s*(?:([~^$*]?=)\s*(?:"([^"]*)"|'([^']*)'|([^\]\s]+))\s*)?\]"#;
-    Regex::new(&format!(r"^(?:(\s*>\s*|\s+)|([#.]?)([\w-]+)|{attribute}|\*)")).expect("a valid pattern")
-});
+
+thread_local! {
+    /// The last page, since a request often has several expressions.
+    static PARSED: RefCell<(String, Html)> = RefCell::new((String::new(), parse("")));
+}
 
 pub(super) fn add_filters(environment: &mut Environment<'static>) {
     for (css_name, regex_name, most) in [("css", "regex", 1), ("css_all", "regex_all", usize::MAX)] {
         let value = move |found: Result<Vec<String>, String>| match found {
             Ok(mut found) if most == 1 => Ok(found.pop().map_or(Value::UNDEFINED, Value::from)),
             Ok(found) => Ok(Value::from_iter(found)),
-            Err(reason) => Err(Error::new(ErrorKind::InvalidOperation, reason)),
+            Err(reason) => Err(Error::new(ErrorKind::SyntaxError, reason)),
         };
         environment.add_filter(css_name, move |page: &str, selector: &str, attribute: Option<&str>| {
-            value(css(page, selector, attribute, most))
+            value(
+                css(page, selector, attribute, most)
+                    .ok_or_else(|| format!("{selector} is not a CSS selector")),
+            )
         });
         let patterns = Patterns::default();
         environment.add_filter(regex_name, move |text: &str, pattern: &str| {
@@ -59,97 +62,58 @@ impl Patterns {
     }
 }
 
-/// The part of a selector that is about one element. The parser's own selectors have no combinators.
-#[derive(Default)]
-struct Compound<'a> {
-    /// Whether it must be a child of the element before it, and not just a descendant.
-    is_child: bool,
-    tag: Option<&'a str>,
-    /// Name, operator and value.
-    attributes: Vec<[&'a str; 3]>,
+/// Also takes `[href^=/a]` and `#1`, in which CSS wants quotes.
+fn selector_of(text: &str) -> Option<Selector> {
+    static BARE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(
+            r#"\[\s*([\w:.-]+)\s*(?:([~^$*]?=)\s*(?:("[^"]*"|'[^']*')|([^\]\s]+))\s*)?\]|([#.])(\d[\w-]*)"#,
+        )
+        .expect("a valid pattern")
+    });
+    let quote = |groups: &Captures| match [1, 2, 3, 4, 5, 6]
+        .map(|at| groups.get(at).map_or("", |one| one.as_str()))
+    {
+        [.., "#", id] => format!("[id='{id}']"),
+        [.., ".", class] => format!("[class~='{class}']"),
+        [name, operator, quoted, bare, ..] => {
+            let value = if bare.is_empty() { quoted.to_owned() } else { format!("{bare:?}") };
+            format!("[{}{operator}{value}]", name.replace(':', "\\:").replace('.', "\\."))
+        }
+    };
+    Selector::parse(text).ok().or_else(|| Selector::parse(&BARE.replace_all(text, quote)).ok())
 }
 
-impl<'a> Compound<'a> {
-    fn parse_all(selector: &'a str) -> Option<Vec<Self>> {
-        let (mut all, mut rest) = (vec![Self::default()], selector.trim());
-        while !rest.is_empty() {
-            let token = TOKEN.captures(rest)?;
-            let group = |index| token.get(index).map(|found| found.as_str());
-            let last = all.last_mut()?;
-            match (group(1), group(2).zip(group(3)), group(4)) {
-                (Some(sign), ..) => all.push(Self { is_child: sign.contains('>'), ..Self::default() }),
-                (_, Some(("#", id)), _) => last.attributes.push(["id", "=", id]),
-                (_, Some((".", class)), _) => last.attributes.push(["class", "~=", class]),
-                (_, Some((_, tag)), _) => last.tag = Some(tag),
-                (.., Some(name)) => {
-                    let value = (6..=8).find_map(group).unwrap_or_default();
-                    last.attributes.push([name, group(5).unwrap_or("*="), value]);
-                }
-                _ => {}
+/// A response may be part of a table, for a script to insert. HTML drops such tags outside of one.
+fn parse(page: &str) -> Html {
+    let first = page
+        .trim_start()
+        .strip_prefix('<')
+        .and_then(|rest| rest.split(|c: char| c == '>' || c.is_whitespace()).next());
+    match first {
+        Some("tr" | "td" | "th" | "tbody" | "thead" | "tfoot") => {
+            Html::parse_document(&format!("<table>{page}"))
+        }
+        _ => Html::parse_document(page),
+    }
+}
+
+/// An attribute, or the text, of the first elements that a selector matches. `None` if the selector is invalid.
+pub fn css(page: &str, selector: &str, attribute: Option<&str>, most: usize) -> Option<Vec<String>> {
+    let selector = selector_of(selector)?;
+    PARSED.with_borrow_mut(|parsed| {
+        if parsed.0 != page {
+            *parsed = (page.to_owned(), parse(page));
+        }
+        // `Html::select` has the order of the source, and not that of the repaired tree.
+        let elements = parsed.1.root_element().descendent_elements().filter(|one| selector.matches(one));
+        let found = elements.filter_map(|element| match attribute {
+            Some(name) => {
+                Some(element.value().attrs().find(|(own, _)| own.eq_ignore_ascii_case(name))?.1.to_owned())
             }
-            rest = &rest[token[0].len()..];
-        }
-        (all.len() < u64::BITS as usize).then_some(all)
-    }
-
-    fn matches(&self, element: &HTMLTag) -> bool {
-        self.tag.is_none_or(|tag| element.name().as_bytes().eq_ignore_ascii_case(tag.as_bytes()))
-            && self.attributes.iter().all(|&[name, operator, wanted]| {
-                attribute_of(element, name).is_some_and(|value| match operator {
-                    "=" => value == wanted,
-                    "~=" => value.split_whitespace().any(|word| word == wanted),
-                    "^=" => value.starts_with(wanted),
-                    "$=" => value.ends_with(wanted),
-                    _ => value.contains(wanted),
-                })
-            })
-    }
-}
-
-fn attribute_of(element: &HTMLTag, name: &str) -> Option<String> {
-    let (_, value) = element.attributes().iter().find(|(own, _)| own.eq_ignore_ascii_case(name))?;
-    Some(decode_html_entities(&value.unwrap_or_default()).into_owned())
-}
-
-/// Without recursion, because a page may be nested to any depth.
-fn text_of<'a>(element: &HTMLTag<'a>, parser: &Parser<'a>) -> String {
-    let mut text = String::new();
-    let mut open = Vec::from_iter(element.children().top().as_slice().iter().rev().copied());
-    while let Some(handle) = open.pop() {
-        match handle.get(parser) {
-            Some(Node::Tag(inner)) => open.extend(inner.children().top().as_slice().iter().rev()),
-            Some(Node::Raw(raw)) => text.push_str(&raw.as_utf8_str()),
-            _ => {}
-        }
-    }
-    decode_html_entities(text.trim()).into_owned()
-}
-
-/// An attribute, or the text, of the elements that a selector matches, in the order of the page.
-fn css(page: &str, selector: &str, attribute: Option<&str>, most: usize) -> Result<Vec<String>, String> {
-    let compounds = Compound::parse_all(selector).ok_or_else(|| {
-        format!("the selector {selector} is not supported; use tag, #id, .class, [name=value], spaces and >")
-    })?;
-    let document = tl::parse(page, tl::ParserOptions::new()).map_err(|error| error.to_string())?;
-    let mut found = Vec::new();
-    // Each node has a bit for each compound that its ancestors allow it to match.
-    let mut open = Vec::from_iter(document.children().iter().rev().map(|handle| (*handle, 1_u64)));
-    while let Some((handle, allowed)) = open.pop().filter(|_| found.len() < most) {
-        let Some(element) = handle.get(document.parser()).and_then(Node::as_tag) else { continue };
-        let mut next = 0;
-        for (index, compound) in compounds.iter().enumerate().filter(|(index, _)| allowed & (1 << index) != 0)
-        {
-            next |= (u64::from(!compound.is_child) | (u64::from(compound.matches(element)) << 1)) << index;
-        }
-        if next >> compounds.len() != 0 {
-            found.extend(match attribute {
-                Some(name) => attribute_of(element, name),
-                None => Some(text_of(element, document.parser())),
-            });
-        }
-        open.extend(element.children().top().as_slice().iter().rev().map(|child| (*child, next)));
-    }
-    Ok(found)
+            None => Some(element.text().collect::<String>().trim().to_owned()),
+        });
+        Some(found.take(most).collect())
+    })
 }
 
 #[cfg(test)]
@@ -167,7 +131,21 @@ mod tests {
         assert_eq!(all("#f a", None), ["One <1>", "Two"]);
         assert_eq!(all("form > a", None), ["Two"]);
         assert_eq!(all("p.ok [href^=/1] *", None), ["<1>"]);
-        assert!(css(page, "a:first-child", None, 1).unwrap_err().contains("not supported"));
+        assert_eq!(all("p + a:last-child, body > a", None), ["Two", "Three"]);
+        assert_eq!(css(page, "a[", None, 1), None);
+    }
+
+    #[test]
+    fn a_page_is_read_as_in_a_browser() {
+        for page in [
+            "<!----><p id=1>right<br/></p>footer",
+            "<script>'<p id=1>wrong</p>'</script><p id=1>right",
+            "<ul><li id=1>right<li>other</ul>",
+            "<a id=1\n>right</a\n>footer",
+            "<tr><td id=1>right<td>other",
+        ] {
+            assert_eq!(css(page, "#1", None, 9).unwrap(), ["right"], "{page}");
+        }
     }
 
     #[test]

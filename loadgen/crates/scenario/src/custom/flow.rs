@@ -1,8 +1,13 @@
 //! `[client.flows]`: requests that a user sends one after the other.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use super::{Request, Template, named::check_name, request::placeholder};
+use super::{
+    Client, Driving, Expectation, Request, Template,
+    named::check_name,
+    request::{DataFiles, OF_A_RESPONSE, expectation, expression, placeholder},
+    template::CONDITION,
+};
 use crate::{
     OperationId,
     document::{Invalid, Item, one_of},
@@ -10,14 +15,17 @@ use crate::{
 };
 
 const MAX_STEPS: usize = 1000;
+/// How often a step without a bound of its own is sent.
+const ATTEMPTS: u32 = 100;
+const STEPS: &str = "names of requests, such as [\"create\", \"read\"]";
 
 /// The shortest and the longest think time.
 type Think = [Duration; 2];
 
 table! {
     FlowKeys "flow" "`[client.flows.NAME]`" {
-        /// the names of its requests, in order; `{ think = "2s" }` between two replaces the think time there
-        steps = list(either(text(), map(any()))).by_default(REQUIRED);
+        /// the names of its requests in order, or tables for steps with conditions and for pauses
+        steps = list(either(text(), subtable("step"))).by_default(REQUIRED);
         /// the pause between two steps, or a range `["1s", "3s"]`
         think: Think = either(text(), list(text())).read(think).or("0s");
         /// its relative frequency
@@ -26,6 +34,37 @@ table! {
         once: bool = flag().or(false);
         /// templates that are filled in when it starts, as placeholders for all its steps
         values: Vec<(String, Template)> = map(text()).read(values).or_value(Vec::new());
+        /// the saved values that its user keeps for later flows, such as a renewed token
+        keep = list(text());
+        /// it starts without cookies, saved values and open connections, and without a login
+        new_visitor: bool = flag().or(false);
+        /// with `once`: a status, a condition, or a list of them; after any such response, the user logs in again and
+        /// repeats the request
+        again_on: Expectation = either(either(number(), text()), list(either(number(), text())))
+            .read(expectation).or_value(Expectation::default());
+        /// with `once`: the age at which a login is repeated
+        again_after: Option<Duration> = positive_duration().optional();
+    }
+}
+
+table! {
+    StepKeys "step" "`client.flows.NAME.steps[]`" {
+        /// the name of its request
+        request = text();
+        /// alone in its table, a pause; it replaces the think time there, or follows the last step
+        think: Option<Think> = either(text(), list(text())).read(think).optional();
+        /// a condition on saved values; the step is skipped unless it holds
+        when: Option<Template> = expression(CONDITION, "an expression such as \"stock > 0\"");
+        /// a condition on the response and on saved values; the step repeats until it holds
+        until: Option<Template> = expression(CONDITION, "an expression such as \"body.state == 'done'\"");
+        /// the pause between two attempts, or a range
+        every: Option<Think> = either(text(), list(text())).read(think).optional().by_default("the flow's `think`; 100 ms with `timeout`");
+        /// the maximum number of attempts
+        at_most: Option<u32> = count(1..=1_000_000).optional().by_default("100; none with `timeout`");
+        /// for how long it repeats
+        timeout: Option<Duration> = positive_duration().optional();
+        /// what reaching a bound means; for a `violation`, `timeout` counts from the last heal
+        otherwise: Otherwise = named([("fail", Otherwise::Fail), ("continue", Otherwise::Continue), ("violation", Otherwise::Violation)]).or("fail");
     }
 }
 
@@ -40,15 +79,100 @@ pub struct Flow {
     pub is_once: bool,
     /// The placeholders that its steps share.
     pub values: Vec<(String, Template)>,
+    /// The pause after its last step.
+    pub pause: Option<Think>,
+    /// The saved values that outlast it, if the scenario says so.
+    pub keep: Option<Vec<String>>,
+    /// Whether it starts without what its user has kept.
+    pub is_new_visitor: bool,
+    /// The responses that show that a login has expired. Any one entry is enough.
+    pub again_on: Expectation,
+    /// How long a login lasts.
+    pub again_after: Option<Duration>,
+    has_think: bool,
 }
 
 /// A request in a flow.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct FlowStep {
     /// The name of the request.
     pub request: &'static str,
     /// The shortest and the longest pause before it.
     pub think: Think,
+    /// It is skipped unless this holds.
+    pub when: Option<Template>,
+    /// How it repeats, if it does.
+    pub repeat: Option<Repeat>,
+}
+
+/// How a step repeats.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Repeat {
+    /// The condition that ends it.
+    pub until: Arc<Template>,
+    /// The pause between two attempts.
+    pub every: Think,
+    /// The maximum number of attempts.
+    pub at_most: u32,
+    /// The first attempt after this time is the last.
+    pub within: Option<Duration>,
+    /// What follows the last attempt.
+    pub otherwise: Otherwise,
+}
+
+/// What it means that a step has reached its bound.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Otherwise {
+    /// The step and its flow fail.
+    Fail,
+    /// The flow goes on.
+    Continue,
+    /// The system has broken a rule.
+    Violation,
+}
+
+impl FlowStep {
+    /// The time after the last heal in which it must end, if that is a rule.
+    pub fn deadline(&self) -> Option<Duration> {
+        self.repeat.as_ref().filter(|repeat| repeat.otherwise == Otherwise::Violation)?.within
+    }
+
+    /// Its `when` and its `until`.
+    pub fn conditions(&self) -> impl Iterator<Item = &Template> {
+        self.when.iter().chain(self.repeat.as_ref().map(|repeat| &*repeat.until))
+    }
+
+    fn named(item: &Item, requests: &BTreeMap<&'static str, Request>) -> Result<Self, Invalid> {
+        let name = item.string(STEPS)?;
+        let (&request, _) = requests.get_key_value(name).ok_or_else(|| {
+            let known = Vec::from_iter(requests.keys().copied());
+            item.invalid(format!("there is no [client.http.{name}]"), one_of(&known))
+        })?;
+        Ok(Self { request, think: Think::default(), when: None, repeat: None })
+    }
+}
+
+impl Repeat {
+    fn read(keys: &StepKeys, usual: Think) -> Result<Option<Self>, Invalid> {
+        let Some(until) = keys.until()? else {
+            let stray =
+                ["every", "at_most", "timeout", "otherwise"].into_iter().find_map(|key| keys.get(key));
+            return stray
+                .map_or(Ok(None), |item| Err(item.invalid("is for a step that repeats", "until beside it")));
+        };
+        let (within, at_most, otherwise) = (keys.timeout()?, keys.at_most()?, keys.otherwise()?);
+        if otherwise == Otherwise::Violation && (within.is_none() || at_most.is_some()) {
+            return Err(keys.invalid(
+                "otherwise",
+                "a violation is bounded by time",
+                "timeout, and no at_most",
+            ));
+        }
+        let (every, attempts) =
+            if within.is_some() { ([Duration::from_millis(100); 2], u32::MAX) } else { (usual, ATTEMPTS) };
+        let (every, at_most) = (keys.every()?.unwrap_or(every), at_most.unwrap_or(attempts));
+        Ok(Some(Self { until: Arc::new(until), every, at_most, within, otherwise }))
+    }
 }
 
 impl Flow {
@@ -71,43 +195,135 @@ impl Flow {
     }
 
     fn read(item: &Item, requests: &BTreeMap<&'static str, Request>) -> Result<Self, Invalid> {
-        const EXPECTED: &str = "names of requests, such as [\"create\", \"read\"]";
         let keys = FlowKeys::of(item)?;
         let (usual, is_once) = (keys.think()?, keys.once()?);
-        let list = keys.need("steps", EXPECTED)?;
+        let list = keys.need("steps", STEPS)?;
         let (mut steps, mut pause) = (Vec::new(), None);
-        let items = list.array(EXPECTED)?;
-        for (index, item) in items.iter().enumerate() {
-            if !item.is_string() {
-                let length = think(&item.section(&["think"])?.need("think", "a time such as \"2s\"")?)?;
-                if pause.replace(length).is_some() || index == 0 || index + 1 == items.len() || is_once {
-                    return Err(
-                        item.invalid("is not between two requests of the load", "the name of a request")
-                    );
+        for item in &list.array(STEPS)? {
+            let step = if item.is_string() {
+                FlowStep::named(item, requests)?
+            } else if is_once {
+                return Err(item.invalid("cannot be combined with once", "the name of a request"));
+            } else {
+                let keys = StepKeys::of(item)?;
+                if let Some(length) = keys.think()? {
+                    item.section(&["think"])?;
+                    if pause.replace(length).is_some() || steps.is_empty() {
+                        return Err(item.invalid("does not follow a request", "the name of a request"));
+                    }
+                    continue;
                 }
-                continue;
-            }
-            let name = item.string(EXPECTED)?;
-            let (&request, _) = requests.get_key_value(name).ok_or_else(|| {
-                let known = Vec::from_iter(requests.keys().copied());
-                item.invalid(format!("there is no [client.http.{name}]"), one_of(&known))
-            })?;
-            let think = if index == 0 { Think::default() } else { pause.take().unwrap_or(usual) };
-            steps.push(FlowStep { request, think });
+                let step = FlowStep::named(&keys.need("request", "the name of a request")?, requests)?;
+                FlowStep { when: keys.when()?, repeat: Repeat::read(&keys, usual)?, ..step }
+            };
+            let think = if steps.is_empty() { Think::default() } else { pause.take().unwrap_or(usual) };
+            steps.push(FlowStep { think, ..step });
         }
         if !(1..=MAX_STEPS).contains(&steps.len()) {
             return Err(list.invalid(format!("has {} steps", steps.len()), format!("1 to {MAX_STEPS}")));
         }
-        match keys.get("weight").or(keys.get("think")) {
-            Some(item) if is_once => Err(item.invalid("cannot be combined with once", "no such key")),
-            _ => Ok(Self { steps, weight: keys.weight()?, is_once, values: keys.values()? }),
+        let (foreign, why): (&[&str], _) = match is_once {
+            true => (&["weight", "think", "keep", "new_visitor"], "cannot be combined with once"),
+            false => (&["again_on", "again_after"], "is for the flow with once = true"),
+        };
+        if let Some(item) = foreign.iter().find_map(|key| keys.get(key)) {
+            return Err(item.invalid(why, "no such key"));
         }
+        let saved = Vec::from_iter(steps.iter().flat_map(|step| requests[step.request].saved()));
+        let kept = |item: &Item| match item.string("the name of a saved value")? {
+            name if saved.contains(&name) => Ok(name.to_owned()),
+            name => Err(item.invalid(format!("no step saves {name}"), "the name of a saved value")),
+        };
+        Ok(Self {
+            keep: keys.keep().map(|list| list.one_or_more().iter().map(kept).collect()).transpose()?,
+            steps,
+            weight: keys.weight()?,
+            is_once,
+            values: keys.values()?,
+            pause,
+            is_new_visitor: keys.new_visitor()?,
+            again_on: keys.again_on()?,
+            again_after: keys.again_after()?,
+            has_think: !usual[1].is_zero(),
+        })
+    }
+
+    /// How long it may rightly take if a step has a deadline, without its requests.
+    pub fn deadline(&self) -> Option<Duration> {
+        let last = self.steps.iter().rposition(|step| step.deadline().is_some())?;
+        let repeating = |repeat: &Repeat| {
+            repeat.within.map_or_else(|| repeat.every[1] * repeat.at_most, |within| within + repeat.every[1])
+        };
+        Some(
+            self.steps[..=last]
+                .iter()
+                .map(|step| step.think[1] + step.repeat.as_ref().map(repeating).unwrap_or_default())
+                .sum(),
+        )
+    }
+
+    /// A placeholder of a condition that can have no value. The condition would quietly never hold.
+    fn unknown(&self, is_known: impl Fn(&str) -> bool) -> Option<&str> {
+        self.steps.iter().find_map(|step| {
+            let until = || {
+                step.repeat.as_ref()?.until.unknown(|name| is_known(name) || OF_A_RESPONSE.contains(&name))
+            };
+            step.when.as_ref().and_then(|when| when.unknown(&is_known)).or_else(until)
+        })
+    }
+}
+
+impl Client {
+    /// Whether a flow must end within some time of the last heal.
+    #[doc(hidden)]
+    pub fn has_deadlines(&self) -> bool {
+        self.flows.values().any(|flow| flow.deadline().is_some())
+    }
+
+    /// Where a flow may not do what its author thinks.
+    #[doc(hidden)]
+    pub fn flow_warnings(&self, is_closed_loop: bool) -> Vec<String> {
+        let Driving::Http(requests) = &self.driving else { return Vec::new() };
+        let load = || self.flows.iter().filter(|(_, flow)| !flow.is_once && flow.weight > 0);
+        let comes_from_login = |value: &&str| {
+            load().any(|(_, flow)| {
+                let mut before =
+                    flow.requests().take(flow.provides_from(value, requests).unwrap_or(MAX_STEPS));
+                before.any(|name| requests[name].templates().any(|template| template.uses(value)))
+            }) || (self.http.headers.iter().any(|(_, header)| header.uses(value))
+                && self
+                    .flows
+                    .values()
+                    .any(|flow| flow.is_once && flow.provides_from(value, requests).is_some()))
+        };
+        let mut warnings = Vec::new();
+        for (name, flow) in load() {
+            let is_unused = matches!(&flow.steps[..], [only] if only.repeat.is_none());
+            if flow.has_think && flow.pause.is_none() && (is_closed_loop || is_unused) {
+                warnings.push(format!(
+                    "client.flows.{name}.think only applies between steps; to pause between flows, end its steps with \
+                     {{ think = \"1s\" }}"
+                ));
+            }
+            let saved = flow.requests().flat_map(|name| requests[name].saved());
+            let renewed =
+                Vec::from_iter(std::collections::BTreeSet::from_iter(saved.filter(comes_from_login)));
+            if flow.keep.is_none() && !flow.is_new_visitor && !renewed.is_empty() {
+                warnings.push(format!(
+                    "client.flows.{name} renews {}, but the user's next flow sends the login's again; add keep = \
+                     {renewed:?}, or keep = [] if that is intended",
+                    renewed.join(" and ")
+                ));
+            }
+        }
+        warnings
     }
 }
 
 pub(super) fn read(
     table: &Item,
     requests: &BTreeMap<&'static str, Request>,
+    data: &DataFiles,
 ) -> Result<BTreeMap<&'static str, Flow>, Invalid> {
     let entries = table.entries("a table for each flow, such as [client.flows.checkout]")?;
     if entries.len() + requests.len() > OperationId::MAX_OWN {
@@ -125,8 +341,25 @@ pub(super) fn read(
         flows.insert(check_name(item, item.name_in(table), &taken)?, flow);
     }
     for item in &entries {
+        let own = &flows[item.name_in(table)];
+        let is_known = |name: &str| {
+            ["vars", "key", "value", "client", "run", "cookies"].contains(&name)
+                || data.contains_key(name)
+                || flows
+                    .values()
+                    .filter(|flow| flow.is_once)
+                    .chain([own])
+                    .any(|flow| flow.provides_from(name, requests).is_some())
+                || flows.values().flat_map(|flow| flow.keep.iter().flatten()).any(|kept| kept == name)
+        };
+        if let Some(name) = own.unknown(is_known) {
+            return Err(
+                item.invalid(format!("a condition uses {name}"), "a value that this flow or the login saves")
+            );
+        }
         if let Some((request, value)) = used_too_early(&flows[item.name_in(table)], &flows, requests) {
-            let expected = "an earlier step that saves it, or a flow with once = true that does";
+            let expected =
+                "a first value in `values`, or an earlier step or a flow with once = true that saves it";
             return Err(item.invalid(format!("{request} uses {value} before it is saved"), expected));
         }
     }

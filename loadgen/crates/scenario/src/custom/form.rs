@@ -78,7 +78,5 @@ fn entries<T>(
             entries.push((item.name_in(table).to_owned(), read(&one)?));
         }
     }
-    // A copy of the scenario has them sorted, and must be equal.
-    entries.sort_by(|a, b| a.0.cmp(&b.0));
     Ok(entries)
 }

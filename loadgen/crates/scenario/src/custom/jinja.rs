@@ -70,6 +70,9 @@ pub(super) fn environment(place: Place) -> Result<Environment<'static>, Error> {
     });
     environment
         .add_filter("urlencode", |text: String| Value::from_safe_string(encoding::url_component(&text)));
+    environment.add_filter("urldecode", |text: &str| {
+        percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned()
+    });
     super::extract::add_filters(&mut environment);
     environment.add_filter("random", random);
     environment.add_function("random", random);

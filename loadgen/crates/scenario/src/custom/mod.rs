@@ -36,7 +36,8 @@ pub use self::{
     actions::ActionCommand,
     checks::Check,
     commands::Commands,
-    flow::{Flow, FlowStep},
+    extract::css,
+    flow::{Flow, FlowStep, Otherwise, Repeat},
     form::{Form, Upload},
     logs::{LogRules, Pattern},
     named::{NamedRequests, OperationNames},
@@ -119,8 +120,12 @@ impl Custom {
         let flows = names.own().filter_map(|(id, name)| {
             let flow = self.client.flow(name)?;
             let steps = flow.requests().filter_map(|request| names.exactly(request)).collect();
-            let think = flow.steps.iter().map(|step| (step.think[0] + step.think[1]) / 2).sum();
-            Some((id, FlowLoad { steps, think }))
+            let pauses = flow.steps.iter().map(|step| step.think).chain(flow.pause);
+            let think = pauses.map(|[least, most]| (least + most) / 2).sum();
+            let certain = flow.steps.iter().filter(|step| step.when.is_none());
+            let certain = certain.filter_map(|step| names.exactly(step.request)).collect();
+            let varies = flow.steps.iter().any(|step| step.conditions().next().is_some());
+            Some((id, FlowLoad { steps, certain, varies, think }))
         });
         flows.collect()
     }
@@ -137,9 +142,11 @@ impl Custom {
     pub fn judged_operations(&self) -> Vec<&'static str> {
         match &self.client.driving {
             Driving::Http(requests) => {
-                let judged = requests
-                    .iter()
-                    .filter(|(_, request)| request.responses.iter().any(|rule| rule.violation.is_some()));
+                let steps = || self.client.flows.values().flat_map(|flow| &flow.steps);
+                let judged = requests.iter().filter(|(name, request)| {
+                    request.responses.iter().any(|rule| rule.violation.is_some())
+                        || steps().any(|step| step.request == **name && step.deadline().is_some())
+                });
                 judged.map(|(name, _)| *name).collect()
             }
             Driving::Program { .. } => self.operation_names().own().map(|(_, name)| name).collect(),

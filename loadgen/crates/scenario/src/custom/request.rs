@@ -15,6 +15,7 @@ use crate::{
 
 /// The placeholders that a saved value or a table of data must not hide.
 const PLACEHOLDERS: [&str; 9] = ["vars", "env", "key", "value", "client", "run", "body", "status", "headers"];
+pub(super) const OF_A_RESPONSE: [&str; 6] = ["status", "headers", "cookies", "body", "text", "url"];
 const ORDERS: [(&str, RowOrder); 3] =
     [("random", RowOrder::Random), ("sequential", RowOrder::Sequential), ("client", RowOrder::Client)];
 /// A violation says nothing about the outcome.
@@ -286,7 +287,7 @@ fn upload() -> Format {
     either(text(), subtable("upload"))
 }
 
-fn expectation(item: &Item) -> Result<Expectation, Invalid> {
+pub(super) fn expectation(item: &Item) -> Result<Expectation, Invalid> {
     const EXPECTED: &str = "a status, a condition, or a list such as [200, \"'Welcome' in text\"]";
     let mut expectation = Expectation::default();
     for item in item.one_or_more() {
@@ -296,7 +297,7 @@ fn expectation(item: &Item) -> Result<Expectation, Invalid> {
             continue;
         }
         let condition = Template::expression(&item, CONDITION, EXPECTED)?;
-        if !["status", "headers", "cookies", "body", "text", "url"].iter().any(|name| condition.uses(name)) {
+        if !OF_A_RESPONSE.iter().any(|name| condition.uses(name)) {
             return Err(item.invalid("uses none of status, headers, cookies, body, text and url", EXPECTED));
         }
         expectation.conditions.push(condition);
@@ -413,7 +414,7 @@ fn codes(item: &Item) -> Result<Vec<u32>, Invalid> {
     item.one_or_more().iter().map(|code| code.integer_u32(100..=599)).collect()
 }
 
-fn expression(filters: &'static str, expected: &'static str) -> Format<Option<Template>> {
+pub(super) fn expression(filters: &'static str, expected: &'static str) -> Format<Option<Template>> {
     text().read(move |item| Template::expression(item, filters, expected)).optional()
 }
 

@@ -34,6 +34,7 @@ pub struct TemplateError {
     key: String,
     reason: String,
     is_undefined: bool,
+    is_mistake: bool,
 }
 
 impl TemplateError {
@@ -41,6 +42,12 @@ impl TemplateError {
     #[doc(hidden)]
     pub fn is_undefined(&self) -> bool {
         self.is_undefined
+    }
+
+    /// Whether the template is wrong whatever a service answers, as with an unknown filter.
+    #[doc(hidden)]
+    pub fn is_mistake(&self) -> bool {
+        self.is_mistake
     }
 }
 
@@ -114,6 +121,7 @@ impl Template {
                 key: key.to_owned(),
                 reason: reason(&error),
                 is_undefined: false,
+                is_mistake: true,
             })?
             .render(&Json::Null)
     }
@@ -201,7 +209,37 @@ impl Template {
                 key: self.key.clone(),
                 reason: self.explain(&error, contexts),
                 is_undefined: error.kind() == minijinja::ErrorKind::UndefinedError,
+                is_mistake: self.is_mistake(&error, contexts),
             }),
+        }
+    }
+
+    /// The first placeholder that is not known, nor a function or `env`.
+    pub(super) fn unknown(&self, is_known: impl Fn(&str) -> bool) -> Option<&str> {
+        let is_global = |name: &str| self.compiled.globals().any(|(global, _)| global == name);
+        self.placeholders.iter().map(String::as_str).find(|name| !is_known(name) && !is_global(name))
+    }
+
+    fn is_mistake(&self, error: &Error, contexts: &[&Json]) -> bool {
+        use minijinja::ErrorKind::*;
+        let has = |pointer: String| contexts.iter().any(|context| context.pointer(&pointer).is_some());
+        let source = self.source.replace(CONDITION, "").replace("{%", "{{").replace("%}", "}}");
+        let code = || source.split("{{").skip(1).filter_map(|part| part.split("}}").next());
+        match error.kind() {
+            SyntaxError | UnknownFilter | UnknownTest | UnknownFunction | UnknownMethod
+            | TooManyArguments | MissingArgument => true,
+            // It may lack a placeholder on purpose.
+            _ if ["default", "defined", " or ", " if "]
+                .iter()
+                .any(|word| code().any(|part| part.contains(word))) =>
+            {
+                false
+            }
+            _ => {
+                self.unknown(|name| has(format!("/{name}"))).is_some()
+                    || self.fields_of("vars").any(|name| !has(format!("/vars/{name}")))
+                    || self.fields_of("env").any(|name| std::env::var(name).is_err())
+            }
         }
     }
 

@@ -25,12 +25,14 @@ use loadgen_scenario::custom::{
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
-pub use self::leader::Leaders;
+pub use self::{http::FlowRun, leader::Leaders};
 
 /// The maximum size of an answer, bytes.
 const MAX_ANSWER: usize = 48 << 20;
 /// How much of an answer a message shows, characters.
 const MAX_SHOWN: usize = 300;
+/// The bit that tells a client as a new visitor from the client itself.
+const VISITOR: u32 = 1 << 31;
 /// How many clients log in at a time.
 const LOGINS_IN_FLIGHT: usize = 8;
 
@@ -77,6 +79,8 @@ pub struct Turn {
     pub due: Option<Instant>,
     /// How its request is sent twice, if it is.
     pub twice: Option<Twice>,
+    /// Whether the client acts as a new visitor, with other cookies and values than its own.
+    pub is_visitor: bool,
 }
 
 /// When the second copy of a request is sent.
@@ -93,7 +97,12 @@ impl Turn {
     fn first_of(client: u32) -> Self {
         let hash = blake3::hash(&client.to_le_bytes());
         let seed = u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
-        Self { client, number: client.into(), seed, due: None, twice: None }
+        Self { client, number: client.into(), seed, ..Self::default() }
+    }
+
+    /// The key of its cookies and saved values.
+    fn identity(self) -> u32 {
+        if self.is_visitor { self.client | VISITOR } else { self.client }
     }
 }
 
@@ -141,6 +150,10 @@ pub struct Answered {
     pub status: Option<u16>,
     /// When its last byte arrived, if the time for examining it is not to count.
     pub ended: Option<Instant>,
+    /// Whether the response says that the login has expired.
+    is_expired: bool,
+    /// Whether it is a success that does not meet the `until` of its step. `error` then describes the response.
+    is_unmet: bool,
 }
 
 impl Answered {
@@ -155,6 +168,8 @@ impl Answered {
             client: None,
             status: None,
             ended: None,
+            is_expired: false,
+            is_unmet: false,
         }
     }
 
@@ -332,28 +347,13 @@ impl CustomClient {
                 }
                 answered
             }
-            Transport::Http(http) => http.ask(turn, node, op, deadline).await,
+            Transport::Http(http) => http.ask(turn, node, op, (&mut Value::Null, None), deadline).await,
         }
     }
 
-    /// The placeholders with which a user starts a flow, after [logging in](Self::log_in).
-    pub fn begin(&self, flow: &Flow, turn: Turn, node: usize, op: &Op) -> Value {
-        self.http().map(|http| http.begin(flow, turn, node, op)).unwrap_or_default()
-    }
-
-    /// Sends a step of a flow, which uses its `values` and adds to them.
-    pub async fn step(
-        &self,
-        turn: Turn,
-        node: usize,
-        op: &Op,
-        values: &mut Value,
-        deadline: Instant,
-    ) -> Answered {
-        match self.http() {
-            Some(http) => http.send(turn, node, op, values, deadline).await,
-            None => self.defect.report("a flow needs HTTP templates".to_owned()),
-        }
+    /// Starts a flow for a user who has [logged in](Self::log_in). `None` without HTTP templates.
+    pub fn begin<'a>(&'a self, flow: &'a Flow, turn: Turn, node: usize, op: &Op) -> Option<FlowRun<'a>> {
+        Some(FlowRun::begin(self.http()?, flow, turn, node, op))
     }
 
     /// Logs in the run itself, if users do.

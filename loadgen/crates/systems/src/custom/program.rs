@@ -432,7 +432,9 @@ impl Process {
             self.violations.report(f, message).map_err(|error| format!("it cannot be recorded: {error}"))?;
         }
         // Its operation may have been given up.
-        let _ = state.pending.remove(&id).map(|(_, waiting)| waiting.send(answered));
+        if let Some((_, waiting)) = state.pending.remove(&id) {
+            let _ = waiting.send(answered);
+        }
         Ok(())
     }
 }

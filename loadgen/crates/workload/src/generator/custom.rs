@@ -13,11 +13,10 @@ use loadgen_scenario::{
     Load, OperationId,
     custom::{Answer, Custom, Flow, ModelSpec, NamedRequests, Route, Workload},
 };
-use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, Turn};
+use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op, Turn};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use serde_json::Value;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -51,7 +50,7 @@ pub(super) struct Clients {
     run: PathBuf,
     /// The number of each operation, with the client process that got it.
     assigned: Mutex<Vec<[u64; 2]>>,
-    feedback: Arc<Feedback>,
+    pub(super) feedback: Arc<Feedback>,
 }
 
 /// An operation that is about to be sent.
@@ -97,7 +96,7 @@ impl Clients {
         let run = out.ancestors().nth(if out.join(file::SCENARIO).exists() { 0 } else { 2 }).unwrap_or(out);
         let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
         let users = || task.part.users(load.clients);
-        let generator = (users().next().unwrap_or_default(), load.generators);
+        let generator = (task.part.index(), task.part.parts());
         let connect = |is_for_load| {
             let (program, folder, routes) = (program.clone(), run.join("nodes"), task.routes.clone());
             let options =
@@ -193,7 +192,7 @@ impl Clients {
             number: planned.op,
             seed: rng.random(),
             due: Some(due),
-            twice: None,
+            ..Turn::default()
         };
         Prepared { turn, node, kind, op }
     }
@@ -209,8 +208,11 @@ impl Clients {
         self.conclude(sent, turn, op, answered)
     }
 
-    /// The placeholders with which a flow starts.
-    pub(super) fn begin(&self, flow: &Flow, Prepared { turn, node, op, .. }: &Prepared) -> Value {
+    pub(super) fn begin<'a>(
+        &'a self,
+        flow: &'a Flow,
+        Prepared { turn, node, op, .. }: &Prepared,
+    ) -> Option<FlowRun<'a>> {
         self.client.begin(flow, *turn, *node, op)
     }
 
@@ -218,12 +220,13 @@ impl Clients {
     pub(super) async fn step(
         &self,
         Prepared { turn, node, op, kind }: &Prepared,
-        values: &mut Value,
+        flow: &mut FlowRun<'_>,
+        start: Instant,
         deadline: Instant,
     ) -> Done {
         let sent = self.feedback.begin((*kind, Some(*node)));
         let turn = &Turn { twice: self.feedback.twice(op.f), ..*turn };
-        self.conclude(sent, turn, op, self.client.step(*turn, *node, op, values, deadline).await)
+        self.conclude(sent, turn, op, flow.send(*turn, deadline, || self.feedback.healed(start)).await)
     }
 
     fn conclude(&self, sent: Option<Sent>, turn: &Turn, op: &Op, answered: Answered) -> Done {

@@ -7,6 +7,7 @@ use loadgen_scenario::OperationId;
 use loadgen_systems::custom::Twice;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 /// How much of an error is passed on, characters.
 const MAX_ERROR: usize = 1000;
@@ -23,6 +24,10 @@ pub enum Control {
     Ask(Vec<OperationId>),
     /// Send the requests with these names twice.
     Duplicate(Vec<String>, Twice),
+    /// A fault begins.
+    Injected,
+    /// One has ended.
+    Healed,
 }
 
 /// An operation, and the index of its node if the generator chooses that.
@@ -58,6 +63,25 @@ pub struct Observed {
     pub slowest_s: f64,
     /// How many requests were sent twice, in all periods.
     pub duplicates: u64,
+    /// How many flows of earlier periods are still in progress.
+    pub earlier_flows: FlowCount,
+}
+
+/// A number of flows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub struct FlowCount {
+    /// All of them.
+    pub all: u64,
+    /// Those that must end within some time of the last heal.
+    pub with_deadline: u64,
+}
+
+impl FlowCount {
+    /// The sum of both.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self { all: self.all + other.all, with_deadline: self.with_deadline + other.with_deadline }
+    }
 }
 
 impl Observed {
@@ -91,6 +115,10 @@ struct State {
     has_replaced_last: bool,
     duplicated: Option<(Vec<String>, Twice)>,
     duplicates: u64,
+    /// The flows in progress: of this period, and of earlier ones.
+    flows: [FlowCount; 2],
+    active_faults: u32,
+    healed: Option<Instant>,
 }
 
 /// The generator's side.
@@ -116,9 +144,24 @@ impl Feedback {
         let mut state = self.0.lock();
         match control {
             Control::Watch(period) => {
-                let State { is_paused, duplicated, duplicates, .. } = std::mem::take(&mut *state);
-                *state =
-                    State { period: Some(period), is_paused, duplicated, duplicates, ..State::default() };
+                let State { is_paused, duplicated, duplicates, flows, active_faults, healed, .. } =
+                    std::mem::take(&mut *state);
+                let (period, flows) = (Some(period), [FlowCount::default(), flows[0].plus(flows[1])]);
+                *state = State {
+                    period,
+                    is_paused,
+                    duplicated,
+                    duplicates,
+                    flows,
+                    active_faults,
+                    healed,
+                    ..State::default()
+                };
+            }
+            Control::Injected => state.active_faults += 1,
+            Control::Healed => {
+                state.active_faults = state.active_faults.saturating_sub(1);
+                state.healed = Some(Instant::now());
             }
             Control::Duplicate(names, twice) => {
                 state.period.get_or_insert_default();
@@ -152,6 +195,28 @@ impl Feedback {
             state.duplicated.as_ref().filter(|(names, _)| names.iter().any(|name| name == request))?.1;
         state.duplicates += 1;
         Some(twice)
+    }
+
+    /// Since when a load with this start has had no fault; `None` during one.
+    pub(super) fn healed(&self, start: Instant) -> Option<Instant> {
+        let state = self.0.lock();
+        (state.active_faults == 0).then(|| state.healed.unwrap_or(start))
+    }
+
+    /// Counts a flow while it is in progress.
+    pub(super) async fn during<T>(&self, has_deadline: bool, flow: impl Future<Output = T>) -> T {
+        let period = {
+            let mut state = self.0.lock();
+            state.flows[0] = state.flows[0].plus(FlowCount { all: 1, with_deadline: has_deadline.into() });
+            state.period.unwrap_or_default()
+        };
+        let result = flow.await;
+        let mut state = self.0.lock();
+        let is_earlier = state.period.unwrap_or_default() != period;
+        let count = &mut state.flows[usize::from(is_earlier)];
+        count.all -= 1;
+        count.with_deadline -= u64::from(has_deadline);
+        result
     }
 
     pub(super) fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
@@ -192,6 +257,7 @@ impl Feedback {
             answers: Vec::from_iter(state.answers.clone()),
             slowest_s: state.slowest_s,
             duplicates: state.duplicates,
+            earlier_flows: state.flows[1],
         })
     }
 }

@@ -2,9 +2,11 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
 
+use loadgen_cluster::pool::Part;
 use loadgen_record::{Outcome, Reply};
 use loadgen_scenario::{
     OperationId, OutcomeKind,
@@ -13,7 +15,7 @@ use loadgen_scenario::{
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{custom::Clients, recorder::Recorder};
 use crate::Scheduled;
@@ -22,18 +24,21 @@ use crate::Scheduled;
 pub(super) struct Flows {
     /// Each with the operations of its steps.
     all: BTreeMap<OperationId, (Flow, Vec<OperationId>)>,
-    /// Each arrival gets this many numbers of operations: one for each step of the longest flow.
-    pub(super) stride: u64,
+    part: Part,
+    /// How many requests have got a number.
+    numbered: AtomicU64,
     /// The users who are in no flow, the longest idle first. In a closed loop, each user takes turns alone.
     idle: Option<Mutex<VecDeque<u32>>>,
-    /// For whole flows.
-    recorder: Recorder,
+    /// For whole flows: with the time of their requests, and with that on the clock.
+    recorders: [Recorder; 2],
     times: Times,
 }
 
 /// The times of the load.
 pub(super) struct Times {
     pub(super) start: Instant,
+    /// That of the last stage.
+    pub(super) end: Instant,
     /// That of each step.
     pub(super) timeout: Duration,
     /// No step is sent after this.
@@ -46,7 +51,8 @@ impl Flows {
     pub(super) fn new(
         custom: &Custom,
         idle: Option<VecDeque<u32>>,
-        recorder: Recorder,
+        part: Part,
+        recorders: [Recorder; 2],
         times: Times,
     ) -> Self {
         let names = custom.operation_names();
@@ -54,8 +60,13 @@ impl Flows {
         let all = BTreeMap::from_iter(
             loads.map(|(id, load)| (id, (custom.client.flows[names.of(id)].clone(), load.steps))),
         );
-        let stride = all.values().map(|(_, steps)| steps.len() as u64).max().unwrap_or(1);
-        Self { all, stride, idle: idle.map(Mutex::new), recorder, times }
+        Self { all, part, numbered: AtomicU64::new(0), idle: idle.map(Mutex::new), recorders, times }
+    }
+
+    /// A number for a request, which no other generator uses. That of its arrival is not enough for a whole flow.
+    pub(super) fn number(&self) -> u64 {
+        self.numbered.fetch_add(1, Ordering::Relaxed) * u64::from(self.part.parts())
+            + u64::from(self.part.index())
     }
 
     pub(super) fn has(&self, operation: OperationId) -> bool {
@@ -65,10 +76,10 @@ impl Flows {
     /// Records that an arrival was not sent. Among the `requests`, a flow counts as its first step.
     pub(super) fn shed(&self, Scheduled { op, due_ns, mut kind, .. }: Scheduled, requests: &Recorder) {
         if let Some((_, steps)) = self.all.get(&kind) {
-            self.recorder.shed(op, due_ns as i64, kind);
+            self.recorders[0].shed(op, due_ns as i64, kind);
             kind = steps[0];
         }
-        requests.shed(op * self.stride, due_ns as i64, kind);
+        requests.shed(self.number(), due_ns as i64, kind);
     }
 
     /// Takes a free user through a flow. Two flows at a time would mix up a user's cookies.
@@ -82,7 +93,13 @@ impl Flows {
             self.shed(planned, requests);
             return OutcomeKind::Shed;
         };
-        let outcome = self.take_steps(Scheduled { user, ..planned }, clients, requests).await;
+        let steps = self.take_steps(Scheduled { user, ..planned }, clients, requests);
+        let (flow, _) = &self.all[&planned.kind];
+        let outcome = clients.feedback.during(flow.deadline().is_some(), Box::pin(steps)).await;
+        if let Some([least, most]) = flow.pause {
+            let pause = ChaCha8Rng::seed_from_u64(!planned.draw).random_range(least..=most);
+            sleep_until(self.times.end.min(Instant::now() + pause)).await;
+        }
         if let Some(idle) = &self.idle {
             idle.lock().push_back(user);
         }
@@ -90,23 +107,25 @@ impl Flows {
     }
 
     async fn take_steps(&self, planned: Scheduled, clients: &Clients, requests: &Recorder) -> OutcomeKind {
-        let Times { start, timeout, last_step, last_answer } = self.times;
+        let Times { start, timeout, last_step, last_answer, .. } = self.times;
         let since_start = |at: Instant| (at - start).as_nanos() as i64;
         let (flow, kinds) = &self.all[&planned.kind];
         let mut due = start + Duration::from_nanos(planned.due_ns);
         let mut prepared = clients.prepare(planned, due, true);
-        let mut values = clients.begin(flow, &prepared);
+        let mut run = clients.begin(flow, &prepared).expect("only HTTP templates have flows");
         let mut rng = ChaCha8Rng::seed_from_u64(prepared.turn.seed);
         let mut sent = Instant::now();
-        let invoked = prepared.record(since_start(due), since_start(sent));
-        let mut latency = Duration::ZERO;
+        self.recorders
+            .iter()
+            .for_each(|one| one.invoke(prepared.record(since_start(due), since_start(sent))));
+        let (mut latency, mut last_at) = (Duration::ZERO, None);
         let mut outcome = Outcome::Ok(Reply::Done);
-        for (index, (step, kind)) in flow.steps.iter().zip(kinds).enumerate() {
-            if index > 0 {
-                let think = rng.random_range(step.think[0]..=step.think[1]);
-                // The run cuts it off, so it has neither failed nor succeeded, and is not recorded.
+        while let Some(next) = run.next_step() {
+            if last_at.is_some() {
+                let think = rng.random_range(next.pause[0]..=next.pause[1]);
+                // The run cuts it off, so its record has no end.
                 if Instant::now() + think > last_step {
-                    tokio::time::sleep_until(last_step).await;
+                    sleep_until(last_step).await;
                     return OutcomeKind::Unknown;
                 }
                 if !think.is_zero() {
@@ -115,26 +134,32 @@ impl Flows {
                 sent = Instant::now();
                 due = sent;
             }
-            let number = planned.op * self.stride + index as u64;
+            let (number, kind) = (self.number(), &kinds[next.index]);
             prepared.kind = *kind;
-            prepared.op.f = step.request;
+            prepared.op.f = flow.steps[next.index].request;
             prepared.turn.number = number;
             prepared.turn.seed = rng.random();
             prepared.turn.due = Some(due);
             requests.invoke(prepared.record(since_start(due), since_start(sent)));
             // Boxed, so that a user who thinks takes little memory.
-            let done = Box::pin(clients.step(&prepared, &mut values, last_answer.min(due + timeout))).await;
+            let done =
+                Box::pin(clients.step(&prepared, &mut run, start, last_answer.min(due + timeout))).await;
             latency += done.at - due;
-            let failure = (done.outcome.kind() != OutcomeKind::Ok).then(|| done.outcome.clone());
-            requests.complete(number, *kind, since_start(due), since_start(done.at), done.outcome);
-            if let Some(failure) = failure {
-                outcome = failure;
-                break;
+            last_at = Some(done.at);
+            if run.has_failed() {
+                outcome = done.outcome.clone();
             }
+            requests.complete(number, *kind, since_start(due), since_start(done.at), done.outcome);
         }
         let (due_ns, ended) = (planned.due_ns as i64, outcome.kind());
-        self.recorder.invoke(invoked);
-        self.recorder.complete(planned.op, planned.kind, due_ns, due_ns + latency.as_nanos() as i64, outcome);
+        let ends_ns = [due_ns + latency.as_nanos() as i64, last_at.map_or(due_ns, since_start)];
+        for (recorder, end_ns) in self.recorders.iter().zip(ends_ns) {
+            recorder.complete(planned.op, planned.kind, due_ns, end_ns, outcome.clone());
+        }
+        // All steps were skipped. A closed loop must not spin.
+        if last_at.is_none() {
+            sleep(Duration::from_millis(1)).await;
+        }
         ended
     }
 }

@@ -88,16 +88,21 @@ pub(super) async fn generate(
     let before = move || setup::records(before, |at| since(start, at));
     let (recorder, writing) =
         Recorder::create(&out.join(file::HISTORY), load.clone(), names, latencies, before, counters)?;
-    let (mut flows, mut writing_flows) = (None, None);
+    let (mut flows, mut writing_flows) = (None, Vec::new());
     if let Some(custom) = with_flows {
-        let (recorder, writing) =
-            Recorder::create(&out.join(file::FLOWS), load.clone(), names, None, Vec::new, Arc::default())?;
-        let last_answer = start + load.length() + drain_timeout;
+        let mut create = |name| {
+            let (recorder, writing) =
+                Recorder::create(&out.join(name), load.clone(), names, None, Vec::new, Arc::default())?;
+            writing_flows.push(writing);
+            Ok::<_, RecordError>(recorder)
+        };
+        let recorders = [create(file::FLOWS)?, create(file::FLOW_DURATIONS)?];
+        let end = start + load.length();
+        let last_answer = end + drain_timeout;
         let last_step = last_answer - load.timeout.min(drain_timeout / 2);
-        let times = Times { start, timeout: load.timeout, last_step, last_answer };
+        let times = Times { start, end, timeout: load.timeout, last_step, last_answer };
         let idle = (load.arrival != Arrival::Closed).then(|| part.users(load.clients).collect());
-        flows = Some(Arc::new(Flows::new(&custom, idle, recorder, times)));
-        writing_flows = Some(writing);
+        flows = Some(Arc::new(Flows::new(&custom, idle, part, recorders, times)));
     }
     let timer = Timer::new().map_err(GenerateError::Timer)?;
     let defect = match &users {
@@ -137,7 +142,7 @@ pub(super) async fn generate(
         () = halting => {}
     }
     let counted = writing.finish().await?;
-    if let Some(writing) = writing_flows {
+    for writing in writing_flows {
         writing.finish().await?;
     }
     if let Users::Standard(clients) = &*users {
@@ -273,7 +278,9 @@ impl Generator {
         let (start, end) = (self.start, self.end());
         let limit = self.part.share(self.load.max_in_flight) as usize;
         let users: Vec<u32> = self.part.users(self.load.clients).take(limit).collect();
-        let most = self.max_operations / u64::from(self.load.clients) / self.stride();
+        let most = self.max_operations
+            / u64::from(self.load.clients)
+            / self.load.requests_per_arrival().ceil() as u64;
         let operations = Arc::new(operations);
         let turn = move |user, number| {
             let (generator, operations) = (self.clone(), operations.clone());
@@ -299,7 +306,7 @@ impl Generator {
         }
         let due_ns = planned.due_ns as i64;
         let due = *start + Duration::from_nanos(planned.due_ns);
-        let number = planned.op * self.stride();
+        let number = self.flows.as_ref().map_or(planned.op, |flows| flows.number());
         let deadline = (due + load.timeout).min(self.end() + self.drain_timeout);
         let (kind, done) = match &**users {
             Users::Directory(target, state) => {
@@ -332,10 +339,6 @@ impl Generator {
         let outcome = done.outcome.kind();
         recorder.complete(number, kind, due_ns, since(*start, done.at), done.outcome);
         outcome
-    }
-
-    fn stride(&self) -> u64 {
-        self.flows.as_ref().map_or(1, |flows| flows.stride)
     }
 
     /// When the last stage is over.

@@ -33,7 +33,7 @@ const SECRETS: [&str; 4] = ["secret", "passw", "token", "cred"];
 pub(super) async fn record(
     custom: &Custom,
     placements: &[Placement],
-    supervisor: &Path,
+    options: &crate::RunOptions,
     run: &Path,
 ) -> Option<String> {
     let node = custom.render(placements, 0, Incarnation::FIRST).ok()?;
@@ -54,14 +54,19 @@ pub(super) async fn record(
     if let Source::Compose { file, .. } = &custom.node.source {
         words.push(file.to_string_lossy().into_owned());
     }
-    if let Err(error) = copy_sources(&custom.folder, &words, &run.join(file::SOURCES)) {
+    if options.copies_sources
+        && let Err(error) = copy_sources(&custom.folder, &words, &run.join(file::SOURCES))
+    {
         veil_env::warn!(%error, "the client was not copied into the run directory");
     }
     // The manifest names the image of containers.
     let command = node.commands.first().filter(|_| custom.node.source == Source::Commands)?;
     let program = candidates(command).find_map(|word| locate(word, &custom.folder))?;
     let name = program.file_name()?.to_string_lossy().into_owned();
-    let version = match printed_version(&program, &custom.folder, supervisor).await {
+    if !options.copies_sources {
+        return Some(name);
+    }
+    let version = match printed_version(&program, &custom.folder, &options.program).await {
         Some(version) => version,
         None => {
             let hash = blake3::Hasher::new().update_reader(File::open(&program).ok()?).ok()?.finalize();

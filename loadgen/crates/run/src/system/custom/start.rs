@@ -157,7 +157,7 @@ async fn launch_nodes(
     // This tells the blueprint where the nodes are.
     cluster.access();
     let placements = blueprint.placements.lock().clone();
-    let version = super::provenance::record(custom, &placements, &options.program, run).await;
+    let version = super::provenance::record(custom, &placements, options, run).await;
     *blueprint.version.lock() = version;
     let nodes = custom.describe_placed(&placements, &cluster.describe().container_names);
     Ok((cluster, nodes))
@@ -175,7 +175,8 @@ fn probe(custom: &Custom, scenario: &Scenario) -> Op {
     let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
     // Later steps of a flow depend on the earlier ones.
     let all = all.filter_map(|&(name, weight)| match custom.client.flow(name) {
-        Some(flow) => flow.values.is_empty().then_some((flow.steps[0].request, weight)),
+        Some(flow) => (flow.values.is_empty() && flow.steps[0].when.is_none())
+            .then_some((flow.steps[0].request, weight)),
         None => Some((name, weight)),
     });
     let safe = all.filter(|(name, weight)| {
@@ -193,6 +194,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
     let wanted = &options.scenario.cluster;
     let mut custom = wanted.custom.clone().ok_or_else(|| DriverError::new("there is no [node]"))?;
     custom.check_vars().map_err(DriverError::new)?;
+    let is_closed = options.scenario.load.arrival == loadgen_scenario::Arrival::Closed;
     prepare(&custom, &options.program, run).await?;
     let attached = Arc::new(Attached::default());
     let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
@@ -233,7 +235,10 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
     let rules = Rules::start(site, seed).await?;
     attached.operator.get_or_init(|| Arc::new(operator)).check()?;
     let client = connect()?;
-    client.warnings().for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
+    client
+        .warnings()
+        .chain(custom.client.flow_warnings(is_closed))
+        .for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
     Ok(CustomSystem {
         nodes: Nodes::of(cluster),
         rules,

@@ -213,7 +213,9 @@ impl Redactor {
                     "client" => &["data", "secrets"],
                     _ => &[],
                 };
-                for (key, one) in table.iter_mut().filter(|(key, _)| !skipped.contains(&key.as_str())) {
+                // Sorted, because the order decides the names of the variables.
+                let entries = table.iter_mut().filter(|(key, _)| !skipped.contains(&key.as_str()));
+                for (key, one) in BTreeMap::from_iter(entries) {
                     self.templates(key, are_own, one, literals);
                 }
             }

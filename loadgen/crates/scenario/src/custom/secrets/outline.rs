@@ -16,7 +16,7 @@ const HIDDEN: &str = "\"…\"";
 const ROOT: &str = "version seed repeat cluster load fault chaos pass node workload vars check logs hunt";
 const CLIENT: &str = "command env operations data http_version ca cert key server_name route timeouts secrets cookie_file connections";
 const REQUEST: &str = "request port body_file weight save responses expect";
-const FLOW: &str = "steps think weight";
+const FLOW: &str = "steps think weight keep again_on again_after";
 
 /// A scenario's text, in which the values of headers and bodies, and the variables that they use, are `"…"`. Empty if
 /// it is not TOML.

@@ -75,15 +75,19 @@ impl Jar {
         let mut jar = Self::default();
         let text = text.trim_start_matches('\u{feff}');
         for (index, line) in text.lines().enumerate() {
+            let line = line.trim_start();
             let line = line.strip_prefix("#HttpOnly_").unwrap_or(line);
             let header = line.split_once(':').filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"));
             match (header, &Vec::from_iter(line.split('\t'))[..]) {
                 (Some((_, header)), _) => jar.set(header, Site { host, path: "/", has_tls: true }),
                 _ if line.trim().is_empty() || line.starts_with('#') || text.starts_with("HTTP/") => {}
-                (_, &[domain, subdomains, path, secure, expires, name, ref value @ ..]) => {
+                (_, &[domain, subdomains, path, secure, expires, name, ref value @ ..])
+                    if value.iter().skip(1).all(|rest| rest.trim().is_empty())
+                        && !line.contains(char::REPLACEMENT_CHARACTER) =>
+                {
                     jar.insert(Stored {
                         name: name.into(),
-                        value: value.concat().into(),
+                        value: value.concat().trim().into(),
                         domain: domain.trim_start_matches('.').to_ascii_lowercase().into(),
                         path: path.into(),
                         has_subdomains: subdomains.eq_ignore_ascii_case("true"),

@@ -2,9 +2,12 @@
 
 mod body;
 mod cookies;
+mod flow;
 mod form;
 mod gateway;
+mod login;
 mod origin;
+mod page;
 mod plan;
 mod response;
 mod rows;
@@ -31,10 +34,11 @@ use loadgen_scenario::custom::{
     Answer, Custom, Endpoint, Flow, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError,
 };
 use parking_lot::Mutex;
-use serde_json::{Map, Value, json};
-use tokio::{sync::Semaphore, time::Instant};
+use serde_json::{Map, Value};
+use tokio::sync::Semaphore;
 use veil_env::files;
 
+pub use self::flow::FlowRun;
 use self::{
     cookies::Jar,
     origin::{Dialer, Message, Origin},
@@ -45,6 +49,9 @@ use self::{
 use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, violations::Violations};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// The placeholders of a request's flow, or null, and the `until` of its step.
+type Scope<'a> = (&'a mut Value, Option<&'a Arc<Template>>);
 
 /// The maximum size of a CSV file or a body, bytes.
 const MAX_FILE: u64 = 1 << 30;
@@ -67,9 +74,10 @@ pub(super) struct Http {
     logins: Vec<&'static str>,
     /// What each client has saved.
     sessions: Mutex<HashMap<u32, Arc<Value>>>,
-    /// With the number of the row that is next in sequence.
+    logged_in: Mutex<HashMap<u32, login::Login>>,
+    /// With the number of rows that were taken in sequence.
     tables: Vec<(String, Rows, RowOrder, AtomicU64)>,
-    generators: u64,
+    generator: (u32, u32),
     nodes: Vec<Node>,
     transport: Transport,
     /// Whether a checker examines the answers. Otherwise an error is a failure, whatever effect it may have had.
@@ -126,13 +134,15 @@ impl Http {
                 plans.values().flat_map(|plan| plan.request.templates().chain(plan.request.expressions()));
             let templates =
                 templates.chain(flows.values().flat_map(|flow| &flow.values).map(|(_, value)| value));
+            let templates = templates
+                .chain(flows.values().flat_map(|flow| &flow.steps).flat_map(|step| step.conditions()));
             let mut used: Vec<_> = templates.flat_map(|template| template.fields_of(name)).collect();
             used.sort_unstable();
             used.dedup();
             let rows = Rows::parse(&read("client.data", &custom.folder, file)?, &used);
             let rows =
                 rows.map_err(|reason| ClientError::file("client.data", &custom.folder.join(file), reason))?;
-            tables.push((name.clone(), rows, *order, AtomicU64::new(options.generator.0.into())));
+            tables.push((name.clone(), rows, *order, AtomicU64::new(0)));
         }
         let is_checked = ModelSpec::of(custom.workload.model).is_checked();
         let has_users = !is_checked && (!flows.is_empty() || !logins.is_empty());
@@ -208,7 +218,8 @@ impl Http {
             logins,
             sessions: Mutex::default(),
             tables,
-            generators: options.generator.1.into(),
+            generator: options.generator,
+            logged_in: Mutex::default(),
             transport,
             is_checked,
             keeps_results: custom.keeps_results(),
@@ -240,79 +251,41 @@ impl Http {
         for (name, plan) in self.plans.iter().filter(|(_, plan)| !plan.sends_cookies) {
             if !plan.sends_saved || !self.flows.values().any(|flow| flow.has(name)) {
                 let contexts = [&*self.session(turn.client), &own, &self.nodes[0].context];
-                plan.render("", &contexts, &mut 0).map_err(|error| in_template(name, &error))?;
+                let error =
+                    plan.render("", &contexts, &mut 0).err().filter(|error| !plan.blames_service(error));
+                error.map_or(Ok(()), |error| Err(in_template(name, &error)))?;
             }
         }
         Ok(())
     }
 
-    /// Whether clients send anything before the load.
-    pub(super) fn has_logins(&self) -> bool {
-        !self.logins.is_empty()
-    }
-
-    /// Has a client send its first requests. Returns the last answer, with the transcripts of all.
-    pub(super) async fn log_in(self: &Arc<Self>, turn: Turn, node: usize, deadline: Instant) -> Answered {
-        let turn = Turn { due: None, twice: None, ..turn };
-        let op = |f| Op { f, key: Some(turn.client), value: turn.client.into() };
-        let once = self.flows.values().find(|flow| flow.is_once);
-        let mut own = once.map_or(Value::Null, |flow| self.begin(flow, turn, node, &op("")));
-        let values =
-            once.iter().flat_map(|flow| &flow.values).map(|(name, _)| (name.clone(), own[name].clone()));
-        let values = Map::from_iter(values);
-        let mut transcript = Vec::new();
-        for f in &self.logins {
-            if once.is_none() {
-                own = Value::Null;
-            }
-            let mut answered = self.send(turn, node, &op(f), &mut own, deadline).await;
-            transcript.append(&mut answered.transcript);
-            if answered.answer != Answer::Ok {
-                self.sessions.lock().remove(&turn.client);
-                // The operation that needs the values is not sent.
-                let error = format!("{f}: {}", answered.error.unwrap_or_default());
-                return Answered { transcript, ..Answered::error(Answer::Fail, error) };
-            }
-        }
-        self.save(turn.client, &values);
-        Answered { transcript, ..Answered::new(Answer::Ok, Value::Null, None) }
-    }
-
-    /// The placeholders with which a flow starts.
-    pub(super) fn begin(&self, flow: &Flow, turn: Turn, node: usize, op: &Op) -> Value {
-        let (mut own, mut random) = (json!({}), turn.seed);
-        for (name, template) in &flow.values {
-            self.add_placeholders(&mut own, |table| template.uses(table), turn, op, &mut random);
-            match template
-                .render_in(&[&own, &self.session(turn.client), &self.nodes[node].context], &mut random)
-            {
-                Ok(value) => own[name] = value.into(),
-                Err(error) => drop(self.defect.report(self.secrets.redact(&error.to_string()))),
-            }
-        }
-        own
-    }
-
-    /// Sends a request that is no step of a flow.
-    pub(super) async fn ask(
-        self: &Arc<Self>,
+    /// Adds the placeholders with which a flow starts.
+    fn add_values(
+        &self,
+        own: &mut Value,
+        flow: &Flow,
         turn: Turn,
         node: usize,
         op: &Op,
-        deadline: Instant,
-    ) -> Answered {
-        let needs_login = self.has_logins() && self.plans.get(op.f).is_some_and(|plan| plan.needs_login);
-        let mut transcript = Vec::new();
-        if needs_login && !self.sessions.lock().contains_key(&turn.client) {
-            let login = Box::pin(self.log_in(turn, node, deadline)).await;
-            if login.answer != Answer::Ok {
-                return login;
-            }
-            transcript = login.transcript;
+    ) -> Result<(), TemplateError> {
+        let mut random = turn.seed;
+        // A value that the user keeps only needs one to start with.
+        let is_kept = |name: &String| {
+            flow.keep.iter().flatten().any(|kept| kept == name)
+                && self.session(turn.identity()).get(name).is_some()
+        };
+        for (name, template) in flow.values.iter().filter(|(name, _)| !is_kept(name)) {
+            self.add_placeholders(own, |table| template.uses(table), turn, op, &mut random);
+            let contexts = [&*own, &self.session(turn.identity()), &self.nodes[node].context];
+            own[name] = template.render_in(&contexts, &mut random)?.into();
         }
-        let mut answered = self.send(turn, node, op, &mut Value::Null, deadline).await;
-        answered.transcript.splice(..0, transcript);
-        answered
+        Ok(())
+    }
+
+    /// The outcome of a step whose flow has a value or a condition that cannot be computed.
+    fn unsent(&self, error: &TemplateError) -> Answered {
+        let text = self.secrets.redact(&error.to_string());
+        if error.is_mistake() { self.defect.report(text) } else { Answered::error(Answer::Fail, text) }
     }
 
     /// The figures of the requests so far.
@@ -366,7 +339,9 @@ impl Http {
                 *random = random.rotate_left(21);
                 own[name] = rows.row(match order {
                     RowOrder::Random => *random,
-                    RowOrder::Sequential => next.fetch_add(self.generators, Ordering::Relaxed),
+                    RowOrder::Sequential => {
+                        rows.in_share(self.generator, next.fetch_add(1, Ordering::Relaxed))
+                    }
                     RowOrder::Client => turn.client.into(),
                 });
             }
@@ -394,7 +369,7 @@ fn jars(
     let client = &custom.client;
     let mut initial = Jar::default();
     if let Some((file, host)) = client.http.cookie_file.as_ref().zip(nodes.first()) {
-        let parsed = Jar::parse(&String::from_utf8_lossy(&read(KEY, &custom.folder, file)?), host);
+        let parsed = Jar::parse(&veil_types::text::decode_lossy(&read(KEY, &custom.folder, file)?), host);
         initial = parsed.map_err(|reason| ClientError::file(KEY, file, reason))?;
     }
     let mut headers = plans.values().flat_map(|plan| &plan.request.headers);
@@ -411,6 +386,11 @@ fn jars(
     })
 }
 
+/// Whether the scenario is wrong, whatever the service answers.
+fn is_mistake(error: &Error) -> bool {
+    error.downcast_ref().is_some_and(TemplateError::is_mistake)
+}
+
 /// Names the template, unless the error does.
 fn in_template(name: &str, error: &Error) -> String {
     if error.is::<TemplateError>() { error.to_string() } else { format!("client.http.{name}: {error}") }
@@ -418,6 +398,10 @@ fn in_template(name: &str, error: &Error) -> String {
 
 fn read(key: &'static str, folder: &Path, file: &Path) -> Result<Vec<u8>, ClientError> {
     let path = files::resolve(folder, file).map_err(|error| ClientError::file(key, file, error))?;
-    let bytes = File::open(&path).and_then(|file| files::text::take(file, MAX_FILE));
+    let bytes = match path.metadata() {
+        // This allocates no more than its size.
+        Ok(about) if about.is_file() && about.len() <= MAX_FILE => std::fs::read(&path),
+        _ => File::open(&path).and_then(|file| files::text::take(file, MAX_FILE)),
+    };
     bytes.map_err(|error| ClientError::file(key, &path, error))
 }

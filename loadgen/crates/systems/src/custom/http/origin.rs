@@ -246,12 +246,19 @@ impl Origin {
     }
 
     fn with_pool<T>(&self, client: u32, change: impl FnOnce(&mut Pool) -> T) -> T {
-        let index = client as usize % self.pool_count.load(Ordering::Relaxed);
+        let index = (client & !crate::custom::VISITOR) as usize % self.pool_count.load(Ordering::Relaxed);
         let mut pools = self.pools.lock();
         if pools.len() <= index {
             pools.resize_with(index + 1, Pool::default);
         }
         change(&mut pools[index])
+    }
+
+    /// Closes the idle connections of a user, unless all share them.
+    pub(super) fn disconnect(&self, client: u32) {
+        if self.pool_count.load(Ordering::Relaxed) > 1 {
+            self.with_pool(client, std::mem::take);
+        }
     }
 
     /// An open connection that can take a request of this user at once.

@@ -29,6 +29,8 @@ pub(super) struct Plan {
     pub(super) sends_cookies: bool,
     /// Whether it, or a rule for its response, uses a saved value.
     pub(super) uses_saved: bool,
+    /// The saved value that is its URL, or begins that.
+    pub(super) link: Option<String>,
     /// The shared headers that no other host gets.
     pub(super) private_headers: Vec<String>,
     /// Those that are left out until the user has their value.
@@ -78,6 +80,7 @@ pub(super) fn plans(
             sends_saved: saved.iter().copied().any(sends),
             sends_cookies: sends("cookies") && !saved.contains(&"cookies"),
             uses_saved,
+            link: first_placeholder(&request.path).filter(|name| saved.contains(name)).map(str::to_owned),
             private_headers,
             optional_headers,
             asks_for_compression: client.http.compressed,
@@ -88,10 +91,17 @@ pub(super) fn plans(
     (requests.iter().map(plan).collect(), logins)
 }
 
+/// The first name in the placeholder with which a template begins.
+fn first_placeholder(template: &Template) -> Option<&str> {
+    let mut words = template.source().strip_prefix("{{")?.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.find(|word| *word != "random" && template.uses(word))
+}
+
 /// Whether a flow sends a request before it has saved a value.
 fn precedes(client: &Client, requests: &BTreeMap<&'static str, Request>, name: &str, value: &str) -> bool {
     client.flows.values().any(|flow| {
-        flow.requests().take(flow.provides_from(value, requests).unwrap_or(0)).any(|step| step == name)
+        let without = if flow.is_new_visitor { usize::MAX } else { 0 };
+        flow.requests().take(flow.provides_from(value, requests).unwrap_or(without)).any(|step| step == name)
     })
 }
 
@@ -210,6 +220,11 @@ impl Plan {
             Message { method, target, headers, body, follows_redirects: request.redirects, takes_cookies },
             link,
         ))
+    }
+
+    /// Whether an earlier response may be why it cannot be filled in, as with an empty list or a missing cookie.
+    pub(super) fn blames_service(&self, error: &Error) -> bool {
+        (self.sends_saved || self.sends_cookies) && !super::is_mistake(error)
     }
 
     /// Whether the scenario spells out the type of its form, as with a charset.

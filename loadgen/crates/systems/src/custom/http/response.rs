@@ -1,12 +1,13 @@
 //! What a response means: its placeholders, rules, expectations and saved values. No I/O.
 
-use hyper::header::{HeaderName, SET_COOKIE};
+use hyper::header::{CONTENT_TYPE, HeaderName, SET_COOKIE};
 use loadgen_scenario::custom::{Answer, Request, Secrets, Template, TemplateError};
 use serde_json::{Map, Value, json};
 
 use super::{
     Error,
     body::{Reply, SMALL},
+    is_mistake, page,
 };
 use crate::custom::shown;
 
@@ -28,24 +29,43 @@ pub(super) struct Judgement {
     pub(super) value: Option<Value>,
     /// An object, or null.
     pub(super) saved: Value,
+    /// Whether the login has expired. No rule is applied then.
+    pub(super) is_expired: bool,
+    /// Whether it is a success after which its step repeats.
+    pub(super) is_unmet: bool,
+}
+
+/// In lower case.
+pub(super) fn content_type(reply: &Reply) -> String {
+    reply
+        .head
+        .headers
+        .get(CONTENT_TYPE)
+        .and_then(|kind| kind.to_str().ok())
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+}
+
+pub(super) fn text(reply: &Reply) -> std::borrow::Cow<'_, str> {
+    page::decode(&reply.body, &content_type(reply))
 }
 
 /// The body as JSON, or else as text.
 pub(super) fn body(reply: &Reply) -> Value {
-    let text = String::from_utf8_lossy(&reply.body);
+    let text = text(reply);
     serde_json::from_str(&text).unwrap_or_else(|_| text.into())
 }
 
-/// The placeholders of a response that the request uses. `cookies` are those of its user.
+/// The placeholders of a response that are used. `cookies` are those of its user.
 pub(super) fn placeholders(
-    request: &Request,
+    uses: impl Fn(&str) -> bool,
     reply: &Reply,
     cookies: impl Fn() -> Map<String, Value>,
 ) -> Value {
     let headers = &reply.head.headers;
     let mut fields = Value::Null;
     for name in ["status", "headers", "cookies", "body", "text"] {
-        if !request.expressions().any(|expression| expression.uses(name)) {
+        if !uses(name) {
             continue;
         }
         fields[name] = match name {
@@ -61,7 +81,7 @@ pub(super) fn placeholders(
                 cookies().into_iter().chain(set).collect()
             }
             "body" => body(reply),
-            _ => String::from_utf8_lossy(&reply.body).into(),
+            _ => text(reply).into(),
         };
     }
     fields
@@ -154,13 +174,20 @@ pub(super) fn judge(
         }
         _ => return Ok(judgement),
     }
-    judgement.flaw = expect.conditions.iter().find_map(|condition| match evaluate(condition) {
-        Ok(holds) => (holds != true).then(|| format!("expected {}", condition.as_written())),
-        Err(error) => Some(format!("expected {} ({error})", condition.as_written())),
-    });
+    for condition in &expect.conditions {
+        let why = match evaluate(condition) {
+            Ok(holds) if holds == true => continue,
+            Ok(_) => String::new(),
+            Err(error) if is_mistake(&error) => return Err(error),
+            Err(error) => format!(" ({error})"),
+        };
+        judgement.flaw = Some(format!("expected {}{why}", condition.as_written()));
+        break;
+    }
     for (name, expression) in &request.save {
         match evaluate(expression) {
             Ok(value) => judgement.saved[name] = value,
+            Err(error) if is_mistake(&error) => return Err(error),
             Err(error) => {
                 judgement.flaw.get_or_insert_with(|| {
                     let is_missing = error.downcast_ref().is_some_and(TemplateError::is_undefined);

@@ -1,6 +1,6 @@
 //! The rows of a CSV file, as spreadsheets save it. No I/O.
 
-use std::cmp::Reverse;
+use std::{borrow::Cow, cmp::Reverse};
 
 use csv::{ReaderBuilder, StringRecord, Trim};
 use serde_json::Value;
@@ -9,15 +9,18 @@ use veil_types::text::{decode, keyword};
 const DELIMITERS: [u8; 4] = *b",;\t|";
 /// How many rows are examined to find the delimiter and the header.
 const EXAMINED: usize = 100;
-/// The characters of Windows-1252 from 0x80 on, in which it differs from Latin-1.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+/// Ends a cell. UTF-8 has no such byte.
+const END: u8 = 0xff;
 
 /// A table with at least one row.
 #[derive(Debug)]
 pub(super) struct Rows {
     /// The name of each column, with its index. One that templates spell differently has both names.
     columns: Vec<(String, usize)>,
-    rows: Vec<StringRecord>,
+    /// The cells of all rows, in one allocation.
+    cells: Vec<u8>,
+    /// Where each row begins.
+    starts: Vec<u32>,
     /// Whether the file is not Unicode, so that its encoding is a guess.
     pub(super) is_legacy: bool,
 }
@@ -28,12 +31,18 @@ impl Rows {
         if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
             return Err("it is a workbook; save it as CSV".to_owned());
         }
-        let decoded = decode(bytes);
+        let decoded = match str::from_utf8(bytes) {
+            // A large file is not copied.
+            Ok(text) if !text.contains(['\0', '\u{1a}']) => {
+                Ok(Cow::Borrowed(text.trim_start_matches('\u{feff}')))
+            }
+            _ => decode(bytes).map(Cow::Owned),
+        };
         let is_legacy = decoded.is_err();
         let text = match decoded {
             Ok(text) => text,
             Err(error) if bytes.contains(&0) => return Err(error.to_string()),
-            Err(_) => windows_1252(bytes),
+            Err(_) => encoding_rs::WINDOWS_1252.decode(bytes).0,
         };
         let layouts = DELIMITERS.into_iter().filter_map(|delimiter| Layout::find(&text, delimiter, used));
         let Some(layout) = layouts.min_by_key(|layout| (layout.ragged, Reverse(layout.header.len()))) else {
@@ -48,20 +57,33 @@ impl Rows {
         // People type a space after each comma. Spreadsheets do not, so then a cell's spaces are its own.
         let trim =
             if layout.header.iter().any(|name| name.starts_with(' ')) { Trim::All } else { Trim::None };
-        let mut rows = Vec::new();
+        if let Some(at) = unclosed_quote(text.as_bytes(), layout.delimiter) {
+            let line = line_at(&text, at);
+            return Err(format!(
+                "a quote in line {line} is not closed; write a quote within a cell as \"\"\"a\"\" b\""
+            ));
+        }
+        let (mut cells, mut starts) = (Vec::with_capacity(text.len()), Vec::new());
         for row in records(&text, layout.delimiter, trim).skip(layout.index + 1) {
             let row = row.map_err(|error| error.to_string())?;
             if filled(&row) > layout.header.len() {
-                let line = row.position().map_or(0, csv::Position::line);
+                let line = line_at(&text, row.position().map_or(0, |start| start.byte() as usize + 1));
                 return Err(format!(
                     "line {line} has {} cells, and the header {}; put quotes around a cell that has the delimiter in it",
                     filled(&row),
                     layout.header.len()
                 ));
             }
-            rows.push(row);
+            starts.push(cells.len() as u32);
+            for cell in &row {
+                match cell.contains('\r') {
+                    true => cells.extend(cell.replace("\r\n", "\n").replace('\r', "\n").bytes()),
+                    false => cells.extend_from_slice(cell.as_bytes()),
+                }
+                cells.push(END);
+            }
         }
-        if rows.is_empty() {
+        if starts.is_empty() {
             return Err("it has a header, and no rows".to_owned());
         }
         let names = layout.header.iter().map(str::trim).enumerate().filter(|(_, name)| !name.is_empty());
@@ -76,16 +98,23 @@ impl Rows {
                 _ => return Err(format!("{} columns are called {name}", indexes.len())),
             }
         }
-        Ok(Self { columns, rows, is_legacy })
+        Ok(Self { columns, cells, starts, is_legacy })
     }
 
     /// The row with this number, from the names of the columns to texts. After the last row comes the first.
     pub(super) fn row(&self, number: u64) -> Value {
-        let row = &self.rows[(number % self.rows.len() as u64) as usize];
-        self.columns
-            .iter()
-            .map(|(name, index)| (name.as_str(), row.get(*index).unwrap_or_default()))
-            .collect()
+        let index = (number % self.starts.len() as u64) as usize;
+        let end = self.starts.get(index + 1).map_or(self.cells.len(), |next| *next as usize);
+        let row = Vec::from_iter(self.cells[self.starts[index] as usize..end].split(|byte| *byte == END));
+        let cell = |index: usize| String::from_utf8_lossy(row.get(index).copied().unwrap_or_default());
+        self.columns.iter().map(|(name, index)| (name.as_str(), cell(*index))).collect()
+    }
+
+    /// The number of the next row for one of several generators. No two get the same row, if there are enough.
+    pub(super) fn in_share(&self, (index, generators): (u32, u32), taken: u64) -> u64 {
+        let (index, generators) = (u64::from(index), u64::from(generators));
+        let own = (self.starts.len() as u64).saturating_sub(index).div_ceil(generators).max(1);
+        index + taken % own * generators
     }
 }
 
@@ -134,12 +163,29 @@ fn filled(row: &StringRecord) -> usize {
     (0..row.len()).rfind(|index| !row[*index].trim().is_empty()).map_or(0, |last| last + 1)
 }
 
-fn windows_1252(bytes: &[u8]) -> String {
-    let character = |byte: &u8| match byte {
-        0x80..0xa0 => WINDOWS_1252.chars().nth(usize::from(byte - 0x80)).unwrap_or_default(),
-        _ => char::from(*byte),
-    };
-    bytes.iter().map(character).collect::<String>().replace("\r\n", "\n")
+/// The offset of a quote that would swallow the following lines. The parser accepts that.
+fn unclosed_quote(text: &[u8], delimiter: u8) -> Option<usize> {
+    let is_boundary = |byte: Option<&u8>| byte.is_none_or(|byte| [delimiter, b'\n', b'\r'].contains(byte));
+    let mut quotes = (0..text.len()).filter(|at| text[*at] == b'"').peekable();
+    loop {
+        let open = quotes.find(|at| is_boundary(text[..*at].last()))?;
+        let close = loop {
+            let Some(at) = quotes.next() else { return Some(open) };
+            if quotes.next_if_eq(&(at + 1)).is_none() {
+                break at;
+            }
+        };
+        let has_lines = text[open..close].iter().any(|byte| b"\r\n".contains(byte));
+        if has_lines && !is_boundary(text[close + 1..].iter().find(|byte| **byte != b' ')) {
+            return Some(open);
+        }
+    }
+}
+
+/// The number of the line with this offset.
+fn line_at(text: &str, offset: usize) -> usize {
+    let end = if text.contains('\n') { b'\n' } else { b'\r' };
+    text.bytes().take(offset).filter(|byte| *byte == end).count() + 1
 }
 
 #[cfg(test)]
@@ -148,7 +194,7 @@ mod tests {
 
     fn column(bytes: &[u8], used: &[&str], name: &str) -> Vec<Value> {
         let rows = Rows::parse(bytes, used).unwrap();
-        (0..rows.rows.len() as u64).map(|number| rows.row(number)[name].clone()).collect()
+        (0..rows.starts.len() as u64).map(|number| rows.row(number)[name].clone()).collect()
     }
 
     #[test]
@@ -179,12 +225,21 @@ mod tests {
     }
 
     #[test]
+    fn generators_never_share_a_row() {
+        let rows = Rows::parse(b"n\n0\n1\n2\n3\n4\n", &[]).unwrap();
+        let taken = [0, 1].map(|index| [0, 1, 2, 3].map(|taken| rows.in_share((index, 2), taken)));
+        assert_eq!(taken, [[0, 2, 4, 0], [1, 3, 1, 3]]);
+    }
+
+    #[test]
     fn a_file_that_cannot_be_used_says_why() {
         for (bytes, why) in [
             (&b""[..], "it is empty"),
             (b"name,pin\n", "no rows"),
             (b"user,pin\na,1\n", "no header has the columns name; the file begins with user,pin"),
             (b"name,pin\na,1\nb,c,2\n", "line 3 has 3 cells"),
+            (b"name,pin\r\na,\"1\r\nb,2\r\n", "quote in line 2 is not closed"),
+            (b"name,pin\n\"a,1\n\"b\",2\n", "quote in line 2 is not closed"),
             (b"name,Name\na,b\n", "2 columns are called name"),
             (b"PK\x03\x04", "workbook"),
         ] {

@@ -3,19 +3,20 @@
 use std::{borrow::Cow, pin::pin, sync::Arc};
 
 use loadgen_record::traffic::Timing;
-use loadgen_scenario::custom::{Answer, Secrets, Template};
+use loadgen_scenario::custom::{Answer, Expectation, Secrets, Template};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout_at},
 };
-use url::Url;
+use url::{Position, Url};
 
 use super::{
-    Error, Http, Node,
+    Error, Http, Node, Scope,
     body::{Reply, SMALL},
-    in_template,
+    in_template, is_mistake,
     origin::{Message, Origin},
+    page,
     plan::Plan,
     response::{self, Judgement, describe, judge},
     trace::Trace,
@@ -33,6 +34,17 @@ struct Sent<'a> {
     /// What its user has saved, if it needs that.
     session: Option<Arc<Value>>,
     random: u64,
+    until: Option<Arc<Template>>,
+    /// Whether its user would log in again.
+    may_expire: bool,
+}
+
+impl Sent<'_> {
+    /// Its URL after redirects.
+    fn url(&self, reply: &Reply) -> String {
+        let own = || format!("{}{}", self.origin.url(), self.message.target);
+        reply.redirected.as_ref().map_or_else(own, |(url, _)| url.clone())
+    }
 }
 
 /// Whether a status is about the server's state, and not about the request.
@@ -41,16 +53,17 @@ fn is_overload(status: u16) -> bool {
 }
 
 impl Http {
-    /// `own` has the placeholders of its flow, or is null. It gets the rows that are drawn, and the saved values.
-    pub(in crate::custom) async fn send(
+    /// The scope gets the rows that are drawn, and the saved values.
+    pub(super) async fn send(
         self: &Arc<Self>,
         turn: Turn,
         node: usize,
         op: &Op,
-        own: &mut Value,
+        scope: Scope<'_>,
+        may_expire: bool,
         deadline: Instant,
     ) -> Answered {
-        let answered = self.try_send(turn, node, op, own, deadline).await;
+        let answered = self.try_send(turn, node, op, scope, may_expire, deadline).await;
         answered.unwrap_or_else(|error| self.defect.report(self.secrets.redact(&in_template(op.f, &error))))
     }
 
@@ -60,20 +73,21 @@ impl Http {
         turn: Turn,
         node: usize,
         op: &Op,
-        own: &mut Value,
+        (own, until): Scope<'_>,
+        may_expire: bool,
         deadline: Instant,
     ) -> Result<Answered, Error> {
         let plan = self.plans.get(op.f).ok_or("there is no such template")?;
         let request = &plan.request;
         let is_step = !own.is_null();
         let sent = match self.fill_in(plan, turn, node, op, own)? {
-            Ok(sent) => sent,
+            Ok(sent) => Sent { until: until.cloned(), may_expire, ..sent },
             Err(reason) => return Ok(Answered::error(Answer::Fail, self.secrets.redact(&reason))),
         };
         let reads_body = self.needs_results(op.f)
             || self.keeps_transcript
-            || request.expressions().any(|one| one.uses("body") || one.uses("text"));
-        let mut trace = Trace::new(turn.client, turn.due);
+            || self.expressions(plan, &sent).any(|one| one.uses("body") || one.uses("text"));
+        let mut trace = Trace::new(turn.identity(), turn.due);
         // A second DELETE gets another answer, which must not count as wrong.
         trace.may_repeat = !self.is_checked
             && !self.keeps_results
@@ -122,14 +136,18 @@ impl Http {
         if let Some((mut secrets, lines)) = secrets.zip(trace.transcript) {
             secrets.add_fields(&saved);
             lines.iter().for_each(|line| secrets.add_embedded(line));
-            let values = saved.as_object().into_iter().flatten().filter(|_| is_step);
+            let values = saved
+                .as_object()
+                .into_iter()
+                .flatten()
+                .filter(|(name, _)| is_step && request.saved().any(|own| own == *name));
             let values = values.map(|(name, value)| format!("  saved {name} = {value}"));
             let lines = lines.into_iter().chain(answered.transcript).chain(values);
             answered.transcript = lines.map(|line| shown(&secrets.redact(&line))).collect();
         }
         if let (Answer::Ok, Value::Object(values)) = (answered.answer, saved) {
             if !is_step || self.logins.contains(&op.f) {
-                self.save(turn.client, &values);
+                self.save(turn.identity(), &values);
             }
             values.into_iter().for_each(|(name, value)| own[name] = value);
         }
@@ -183,23 +201,27 @@ impl Http {
     ) -> Result<Result<Sent<'_>, String>, Error> {
         let Node { context, prefix, origins, constant, .. } = &self.nodes[node];
         let mut origin = Cow::Borrowed(&origins[&plan.request.port]);
-        let session = plan.uses_saved.then(|| self.session(turn.client));
+        let session = plan.uses_saved.then(|| self.session(turn.identity()));
         let mut random = turn.seed;
         let message = match (constant.get(op.f), session.as_deref().unwrap_or(&Value::Null)) {
             (Some(message), _) => Cow::Borrowed(message),
             (None, session) => {
                 self.add_placeholders(own, |name| super::uses(&plan.request, name), turn, op, &mut random);
                 if plan.sends_cookies {
-                    own["cookies"] = self.transport.jars.values(turn.client).into();
+                    own["cookies"] = self.transport.jars.values(turn.identity()).into();
                 }
                 let (mut message, link) = match plan.render(prefix, &[own, session, context], &mut random) {
-                    // The service may have failed to set a cookie.
-                    Err(error) if plan.sends_cookies => return Ok(Err(error.to_string())),
+                    Err(error) if plan.blames_service(&error) => return Ok(Err(error.to_string())),
                     rendered => rendered?,
                 };
                 if let Some(link) = link {
-                    let url =
-                        Url::parse(&format!("{}{prefix}/", origin.url())).and_then(|base| base.join(&link));
+                    let base = plan.link.as_ref().and_then(|name| {
+                        [&*own, session].into_iter().find(|values| values.get(name).is_some())?
+                            [page::base_key(name)]
+                        .as_str()
+                    });
+                    let root = Url::parse(&format!("{}{prefix}/", origin.url()));
+                    let url = root.and_then(|root| root.join(base.unwrap_or_default())?.join(&link));
                     let url = url.map(|url| self.transport.resolve_alias(url, &origin, &message));
                     match url.map_err(|error| error.to_string()).and_then(|url| self.transport.locate(&url)) {
                         Ok((other, target)) => (origin, message.target) = (Cow::Owned(other), target),
@@ -217,7 +239,18 @@ impl Http {
             }
         };
         let is_conditional = self.is_checked && op.is_conditional();
-        Ok(Ok(Sent { f: op.f, is_conditional, client: turn.client, node, origin, message, session, random }))
+        Ok(Ok(Sent {
+            f: op.f,
+            is_conditional,
+            client: turn.identity(),
+            node,
+            origin,
+            message,
+            session,
+            random,
+            until: None,
+            may_expire: false,
+        }))
     }
 
     fn is_node(&self, origin: &Arc<Origin>) -> bool {
@@ -259,8 +292,9 @@ impl Http {
         is_whole: bool,
     ) -> Result<(Answered, Value), Error> {
         let (origin, message) = (Cow::Owned(sent.origin.into_owned()), Cow::Owned(sent.message.into_owned()));
-        let Sent { f, is_conditional, client, node, session, random, .. } = sent;
-        let sent = Sent { f, is_conditional, client, node, origin, message, session, random };
+        let Sent { f, is_conditional, client, node, session, random, until, may_expire, .. } = sent;
+        let sent =
+            Sent { f, is_conditional, client, node, origin, message, session, random, until, may_expire };
         let _turn = self.examiners.acquire().await?;
         let http = self.clone();
         spawn_blocking(move || http.examine(&sent, &own, &mut reply, is_whole)).await?
@@ -280,21 +314,28 @@ impl Http {
         if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
             return Ok((Answered::error(self.after_error(true), error), Value::Null));
         }
-        let Judgement { rule, answer, flaw, value, saved } = match self.judge(sent, own, reply) {
-            Ok(judgement) => judgement,
-            Err(error) => {
-                let secrets = self.secrets_of(sent, &[own]);
-                let error = secrets.redact(&error.to_string());
-                let error = format!("the response was `{}`: {error}", describe(reply, None, secrets));
-                // One odd response does not end a load test.
-                return match self.is_checked || self.keeps_transcript {
-                    true => Err(error.into()),
-                    false => Ok((Answered::error(self.after_error(true), error), Value::Null)),
-                };
-            }
-        };
+        let Judgement { rule, answer, flaw, value, mut saved, is_expired, is_unmet } =
+            match self.judge(sent, own, reply) {
+                Ok(judgement) => judgement,
+                Err(error) if is_mistake(&error) => return Err(error),
+                Err(error) => {
+                    let secrets = self.secrets_of(sent, &[own]);
+                    let error = secrets.redact(&error.to_string());
+                    let error = format!("the response was `{}`: {error}", describe(reply, None, secrets));
+                    // One odd response does not end a load test.
+                    return match self.is_checked || self.keeps_transcript {
+                        true => Err(error.into()),
+                        false => Ok((Answered::error(self.after_error(true), error), Value::Null)),
+                    };
+                }
+            };
         if !request.responses.is_empty() && (rule.is_some() || answer.is_some()) {
             *self.counts[sent.f].lock().matches.entry(rule).or_default() += 1;
+        }
+        for name in
+            request.saved().filter(|name| self.plans.values().any(|plan| plan.link.as_deref() == Some(name)))
+        {
+            saved[page::base_key(name)] = self.base_of(&saved[name], sent, reply).into();
         }
         let secrets = || self.secrets_of(sent, &[own, &saved]);
         if let Some(meaning) = rule.and_then(|rule| request.responses[rule].violation.as_ref()) {
@@ -315,28 +356,75 @@ impl Http {
         let value =
             (is_kept && self.needs_results(sent.f)).then(|| value.unwrap_or_else(|| response::body(reply)));
         let mut answered = Answered::new(answer, value.unwrap_or_default(), error);
+        answered.is_expired = is_expired;
+        if is_unmet {
+            let text = format!("{method} {target} got {}", describe(reply, None, secrets()));
+            (answered.is_unmet, answered.error) = (true, Some(secrets().redact(&text)));
+        }
         answered
             .transcript
             .extend(self.keeps_transcript.then(|| format!("← {}", describe(reply, None, secrets()))));
         Ok((answered, saved))
     }
 
+    /// What a saved link is relative to, without the host if that is a node. `None` for the root of the node.
+    fn base_of(&self, link: &Value, sent: &Sent, reply: &Reply) -> Option<String> {
+        let url = Url::parse(&sent.url(reply)).ok()?;
+        let base = match link.as_str() {
+            Some(link) if reply.head.headers.get("location").is_some_and(|own| own == link) => url,
+            _ if response::content_type(reply).contains("html") => page::base(url, &response::text(reply)),
+            Some(link) if link.starts_with(['?', '.']) => url,
+            // An API hands out names such as `jobs/7`.
+            _ => return None,
+        };
+        let is_node = self.transport.locate(&base).is_ok_and(|(origin, _)| self.is_node(&origin));
+        Some(if is_node { base[Position::BeforePath..].to_owned() } else { base.into() })
+    }
+
+    /// The responses to it after which its user logs in again.
+    fn expiry(&self, sent: &Sent) -> Option<&Expectation> {
+        Some(&sent.may_expire.then(|| self.once())??.again_on)
+    }
+
+    /// All that is evaluated on its response.
+    fn expressions<'a>(&'a self, plan: &'a Plan, sent: &'a Sent<'a>) -> impl Iterator<Item = &'a Template> {
+        let expiry = self.expiry(sent).into_iter().flat_map(|expiry| &expiry.conditions);
+        plan.request.expressions().chain(sent.until.as_deref()).chain(expiry)
+    }
+
     /// Applies the request's rules to a response. Nothing is recorded.
     fn judge(&self, sent: &Sent, own: &Value, reply: &Reply) -> Result<Judgement, Error> {
-        let (request, node, target) =
-            (&self.plans[sent.f].request, &self.nodes[sent.node], &sent.message.target);
-        let fields = response::placeholders(request, reply, || self.transport.jars.values(sent.client));
+        let (plan, node) = (&self.plans[sent.f], &self.nodes[sent.node]);
+        let expressions = Vec::from_iter(self.expressions(plan, sent));
+        let uses = |name: &str| expressions.iter().any(|one| one.uses(name));
+        let fields = response::placeholders(uses, reply, || self.transport.jars.values(sent.client));
         // It comes last, so that it does not hide a saved value.
-        let url = match &reply.redirected {
-            _ if !request.expressions().any(|one| one.uses("url")) => Value::Null,
-            Some((url, _)) => json!({ "url": url }),
-            None => json!({ "url": format!("{}{target}", sent.origin.url()) }),
-        };
+        let url = if uses("url") { json!({ "url": sent.url(reply) }) } else { Value::Null };
         let contexts = [&fields, own, sent.session.as_deref().unwrap_or(&Value::Null), &node.context, &url];
         let mut random = sent.random;
+        // A field that is not there yet is no error.
+        let holds = |condition: &Template, saved: &Value| {
+            let session = self.session(sent.client);
+            match condition
+                .render_in(&[&fields, saved, own, &session, &node.context, &url], &mut { sent.random })
+            {
+                Err(error) if error.is_mistake() => Err(error),
+                result => Ok(result.is_ok_and(|result| result == "true")),
+            }
+        };
+        if let Some(Expectation { status, conditions }) = self.expiry(sent) {
+            let met = conditions.iter().map(|one| holds(one, &Value::Null)).collect::<Result<Vec<_>, _>>()?;
+            if met.contains(&true) || status.contains(&reply.head.status.as_u16().into()) {
+                return Ok(Judgement { is_expired: true, ..Judgement::default() });
+            }
+        }
         let evaluate =
             |expression: &Template| Ok(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?);
-        judge(request, reply, evaluate)
+        let mut judgement = judge(&plan.request, reply, evaluate)?;
+        if let (Some(until), Some(Answer::Ok)) = (&sent.until, judgement.answer) {
+            judgement.is_unmet = !holds(until, &judgement.saved)?;
+        }
+        Ok(judgement)
     }
 
     fn needs_results(&self, f: &str) -> bool {
@@ -344,7 +432,7 @@ impl Http {
     }
 
     /// The outcome of a request that has ended with an error.
-    fn after_error(&self, is_sent: bool) -> Answer {
+    pub(super) fn after_error(&self, is_sent: bool) -> Answer {
         if is_sent && (self.is_checked || self.keeps_results) { Answer::Info } else { Answer::Fail }
     }
 

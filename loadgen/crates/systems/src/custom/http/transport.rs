@@ -105,6 +105,12 @@ impl Transport {
         }
     }
 
+    /// Drops the cookies and the connections of a user.
+    pub(super) fn forget(&self, client: u32) {
+        self.jars.by_user.iter().for_each(|jars| drop(jars.lock().insert(client, Jar::default())));
+        self.origins.lock().values().for_each(|origin| origin.disconnect(client));
+    }
+
     /// The server at `host:port`. `name` is the one that its certificate must have.
     pub(super) fn origin(
         &self,
