@@ -1,5 +1,5 @@
 //! `init`: writes one of the examples in `loadgen/examples`, which this program contains, a scenario for a Compose
-//! project, or a workflow for CI.
+//! project or a recording, or a workflow for CI.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
@@ -9,7 +9,7 @@ use loadgen_console as console;
 use loadgen_drivers::isolated;
 
 use super::{
-    compose,
+    compose, har,
     workflow::{self, WorkflowArgs},
 };
 
@@ -26,9 +26,10 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 15] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 16] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
+    "openapi": "scenario.toml" "flows.toml" "openapi.yaml" "service.py";
     "redis-sentinel": "scenario.toml" "single.toml" "power-cut.toml" "client.py";
     "postgres": "scenario.toml" "pgbench.toml" "power-cut.toml" "client.py";
     "etcd": "scenario.toml" "admin.sh";
@@ -51,16 +52,16 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 15] = examples! {
 /// The command line of `init`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct InitArgs {
-    /// The example to start from; compose for a scenario for your own Compose project; or github-workflow for a
-    /// workflow that gates pull requests.
-    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([compose::NAME, workflow::NAME])), ignore_case = true)]
+    /// The example to start from; compose for a scenario for your own Compose project; har for a flow from a browser's
+    /// recording; or github-workflow for a workflow that gates pull requests.
+    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([compose::NAME, har::NAME, workflow::NAME])), ignore_case = true)]
     name: String,
     /// The folder to write to. The default is a new one with the name of the example; for a workflow, the
-    /// repository. For compose, the Compose file or its folder.
+    /// repository. For compose, the Compose file or its folder. For har, the recording.
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// The scenario that compose writes, or that github-workflow runs. The default is scenario.toml; for compose, beside
-    /// the Compose file.
+    /// The scenario that compose writes, that har writes or adds to, or that github-workflow runs. The default is
+    /// scenario.toml; for compose, beside the Compose file.
     #[arg(long, value_name = "FILE")]
     scenario: Option<PathBuf>,
     #[command(flatten)]
@@ -79,7 +80,19 @@ pub fn init(InitArgs { name, folder, scenario, workflow }: &InitArgs) -> anyhow:
     if name.eq_ignore_ascii_case(compose::NAME) {
         return compose::write(folder.as_deref(), scenario.as_deref());
     }
-    ensure!(scenario.is_none(), "--scenario is only for {} and {}", compose::NAME, workflow::NAME);
+    if name.eq_ignore_ascii_case(har::NAME) {
+        return har::write(
+            folder.as_deref().context("name the recording: `init har FILE`")?,
+            scenario.as_deref(),
+        );
+    }
+    ensure!(
+        scenario.is_none(),
+        "--scenario is only for {}, {} and {}",
+        compose::NAME,
+        har::NAME,
+        workflow::NAME
+    );
     let found = EXAMPLES.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
     let (name, files) = found.context("there is no such example")?;
     let folder = folder.clone().unwrap_or_else(|| name.into());

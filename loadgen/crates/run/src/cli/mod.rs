@@ -6,6 +6,7 @@ mod end;
 #[doc(hidden)]
 pub mod examples;
 mod faults;
+mod har;
 pub(crate) mod http;
 pub mod node;
 mod scenario;
