@@ -227,6 +227,19 @@ impl Client {
         Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named, flows })
     }
 
+    /// Whether a flow must end within some time of the last heal.
+    #[doc(hidden)]
+    pub fn has_deadlines(&self) -> bool {
+        self.flows.values().any(|flow| flow.deadline().is_some())
+    }
+
+    /// Where a flow may not do what its author thinks.
+    #[doc(hidden)]
+    pub fn flow_warnings(&self, is_closed_loop: bool) -> Vec<String> {
+        let Driving::Http(requests) = &self.driving else { return Vec::new() };
+        flow::warnings(&self.flows, requests, &self.http.headers, is_closed_loop)
+    }
+
     /// The flow of the load that has this name.
     #[doc(hidden)]
     pub fn flow(&self, name: &str) -> Option<&Flow> {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use super::{
-    Client, Driving, Expectation, Request, Template,
+    Expectation, Request, Template,
     named::check_name,
     request::{DataFiles, OF_A_RESPONSE, expectation, expression, placeholder},
     template::CONDITION,
@@ -273,51 +273,41 @@ impl Flow {
     }
 }
 
-impl Client {
-    /// Whether a flow must end within some time of the last heal.
-    #[doc(hidden)]
-    pub fn has_deadlines(&self) -> bool {
-        self.flows.values().any(|flow| flow.deadline().is_some())
-    }
-
-    /// Where a flow may not do what its author thinks.
-    #[doc(hidden)]
-    pub fn flow_warnings(&self, is_closed_loop: bool) -> Vec<String> {
-        let Driving::Http(requests) = &self.driving else { return Vec::new() };
-        let load = || self.flows.iter().filter(|(_, flow)| !flow.is_once && flow.weight > 0);
-        let comes_from_login = |value: &&str| {
-            load().any(|(_, flow)| {
-                let mut before =
-                    flow.requests().take(flow.provides_from(value, requests).unwrap_or(MAX_STEPS));
-                before.any(|name| requests[name].templates().any(|template| template.uses(value)))
-            }) || (self.http.headers.iter().any(|(_, header)| header.uses(value))
-                && self
-                    .flows
-                    .values()
-                    .any(|flow| flow.is_once && flow.provides_from(value, requests).is_some()))
-        };
-        let mut warnings = Vec::new();
-        for (name, flow) in load() {
-            let is_unused = matches!(&flow.steps[..], [only] if only.repeat.is_none());
-            if flow.has_think && flow.pause.is_none() && (is_closed_loop || is_unused) {
-                warnings.push(format!(
+/// Where a flow may not do what its author thinks. All requests have the `headers`.
+pub(super) fn warnings(
+    flows: &BTreeMap<&'static str, Flow>,
+    requests: &BTreeMap<&'static str, Request>,
+    headers: &[(String, Template)],
+    is_closed_loop: bool,
+) -> Vec<String> {
+    let load = || flows.iter().filter(|(_, flow)| !flow.is_once && flow.weight > 0);
+    let comes_from_login = |value: &&str| {
+        load().any(|(_, flow)| {
+            let mut before = flow.requests().take(flow.provides_from(value, requests).unwrap_or(MAX_STEPS));
+            before.any(|name| requests[name].templates().any(|template| template.uses(value)))
+        }) || (headers.iter().any(|(_, header)| header.uses(value))
+            && flows.values().any(|flow| flow.is_once && flow.provides_from(value, requests).is_some()))
+    };
+    let mut warnings = Vec::new();
+    for (name, flow) in load() {
+        let is_unused = matches!(&flow.steps[..], [only] if only.repeat.is_none());
+        if flow.has_think && flow.pause.is_none() && (is_closed_loop || is_unused) {
+            warnings.push(format!(
                     "client.flows.{name}.think only applies between steps; to pause between flows, end its steps with \
                      {{ think = \"1s\" }}"
                 ));
-            }
-            let saved = flow.requests().flat_map(|name| requests[name].saved());
-            let renewed =
-                Vec::from_iter(std::collections::BTreeSet::from_iter(saved.filter(comes_from_login)));
-            if flow.keep.is_none() && !flow.is_new_visitor && !renewed.is_empty() {
-                warnings.push(format!(
-                    "client.flows.{name} renews {}, but the user's next flow sends the login's again; add keep = \
-                     {renewed:?}, or keep = [] if that is intended",
-                    renewed.join(" and ")
-                ));
-            }
         }
-        warnings
+        let saved = flow.requests().flat_map(|name| requests[name].saved());
+        let renewed = Vec::from_iter(std::collections::BTreeSet::from_iter(saved.filter(comes_from_login)));
+        if flow.keep.is_none() && !flow.is_new_visitor && !renewed.is_empty() {
+            warnings.push(format!(
+                "client.flows.{name} renews {}, but the user's next flow sends the login's again; add keep = \
+                     {renewed:?}, or keep = [] if that is intended",
+                renewed.join(" and ")
+            ));
+        }
     }
+    warnings
 }
 
 pub(super) fn read(

@@ -119,7 +119,7 @@ fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its
     let (_, record) = records("carl").remove(0);
     let stored = codec::encode(&record).unwrap();
     assert!(!stored.windows(4).any(|part| part == b"lake"));
-    assert_eq!(blake3::hash(&stored).to_hex()[..16], *"GOLDEN", "keepers store these bytes");
+    assert_eq!(blake3::hash(&stored).to_hex()[..16], *"c93e8c7973a43c5d", "keepers store these bytes");
     let (directory, mut namesake) = (fixture.directory.clone(), fixture.directory.clone());
     namesake.users[&name("anna")].registered_ms += 1;
     assert_eq!(record.open(&namesake, &ClusterKeys::from_secret([1; 32]), &name("anna")), None);
@@ -134,7 +134,7 @@ fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its
     fixture.extends(by("anna"), undelete).unwrap();
     assert_eq!(
         *fixture.directory.images[&image],
-        Image { grants: Grants::default(), revision: NOW, ..before }
+        Image { grants: Grants::default(), revision: fixture.directory.clock_ms, ..before }
     );
     fixture.assert_sound();
 }
@@ -142,7 +142,7 @@ fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its
 #[test]
 fn only_a_checkpoint_of_a_lost_history_proves_a_rollback_and_only_once() {
     let mut live = Fixture::of(&["anna"]);
-    live.directory.cluster_version = 4;
+    (live.directory.cluster_version, live.directory.clock_ms) = (4, NOW);
     let next = |fixture: &Fixture, secret, last: Option<Checkpoint>| {
         ask(fixture, secret, NOW + 9_000, NextCheckpoint { last })
     };

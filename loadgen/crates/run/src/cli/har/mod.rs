@@ -6,6 +6,7 @@ mod sources;
 mod steps;
 #[cfg(test)]
 mod tests;
+mod words;
 
 use std::{fs::File, io::Write as _, path::Path};
 

@@ -7,7 +7,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use url::{Position, Url, form_urlencoded};
 
-use super::sources::{identifier, is_number, is_token, pattern};
+use super::words::{identifier, is_number, is_token, pattern};
 
 const STATIC_TYPES: [&str; 8] = ["image", "font", "css", "script", "video", "audio", "wasm", "manifest"];
 const STATIC_EXTENSIONS: &str = "css js mjs map png jpg jpeg gif svg webp avif ico woff woff2 ttf";
@@ -145,7 +145,7 @@ fn application(all: &VecDeque<Exchange>) -> Option<String> {
 impl Exchange {
     fn read(entry: &Value) -> Option<Self> {
         let (request, response) = (&entry["request"], &entry["response"]);
-        let (content, status) = (&response["content"], response["status"].as_i64()?.max(0) as u64);
+        let (content, status) = (&response["content"], response["status"].as_f64()? as u64);
         let decoded = (content["encoding"] == "base64")
             .then(|| BASE64_STANDARD.decode(text(&content["text"])).ok())
             .flatten();

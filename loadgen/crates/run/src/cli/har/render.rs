@@ -2,7 +2,10 @@
 
 use toml::{Table, Value};
 
-use super::steps::{Journey, Step, numbered};
+use super::{
+    steps::{Journey, Step, numbered},
+    words::quoted,
+};
 
 /// A longer list gets a line for each element.
 const WIDTH: usize = 100;
@@ -57,8 +60,12 @@ pub(super) fn scenario(journey: &Journey, origin: &str, existing: Option<&Table>
         );
     }
     if login > 0 {
+        let to_login =
+            journey.login_page.as_ref().map(|page| format!("{} in (headers.location or url)", quoted(page)));
+        let again_on =
+            to_login.map_or_else(|| "401".to_owned(), |condition| format!("[401, {}]", string(&condition)));
         lines.push(format!(
-            "[client.flows.{}]\nsteps = {}\nonce = true\nagain_on = 401\n",
+            "[client.flows.{}]\nsteps = {}\nonce = true\nagain_on = {again_on}\n",
             numbered("login", is_taken),
             list(&steps[..login])
         ));

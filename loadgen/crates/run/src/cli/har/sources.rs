@@ -1,10 +1,13 @@
 //! Finds the expression that takes a value from a response. No I/O.
 
 use loadgen_scenario::custom::css;
-use regex_lite::{Regex, escape};
+use regex_lite::escape;
 use serde_json::Value;
 
-use super::recording::Exchange;
+use super::{
+    recording::Exchange,
+    words::{identifier, is_id, is_number, is_token, member, pattern, quoted},
+};
 
 /// A value that a request sends.
 #[derive(Clone, Copy)]
@@ -20,53 +23,6 @@ pub(super) struct Source {
     /// What the response calls it.
     pub(super) name: String,
     pub(super) expression: String,
-}
-
-pub(super) fn pattern(text: &str) -> Regex {
-    Regex::new(text).expect("a valid pattern")
-}
-
-pub(super) fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-/// Whether a program has made a text, so that it occurs nowhere by chance.
-pub(super) fn is_token(text: &str) -> bool {
-    let count = |is: fn(&u8) -> bool| text.bytes().filter(is).count();
-    text.len() >= 8
-        && count(u8::is_ascii_graphic) == text.len()
-        && (count(u8::is_ascii_digit) >= 2
-            || (count(u8::is_ascii_uppercase) >= 4 && count(u8::is_ascii_lowercase) >= 4))
-}
-
-/// `orderId` and `X-Order-ID` become `order_id`.
-pub(super) fn identifier(name: &str) -> String {
-    let spaced = pattern("([a-z])([A-Z])").replace_all(name, "$1 $2").to_ascii_lowercase();
-    let words = spaced.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let words = words.skip_while(|word| *word == "x" || word.starts_with(|c: char| c.is_ascii_digit()));
-    Vec::from_iter(words).join("_").chars().take(40).collect()
-}
-
-fn is_id(name: &str) -> bool {
-    matches!(
-        identifier(name).rsplit('_').next(),
-        Some("id" | "ids" | "pk" | "uuid" | "number" | "index" | "slug" | "version" | "cursor")
-    )
-}
-
-/// A string in an expression.
-pub(super) fn quoted(text: &str) -> String {
-    match text.contains(|c: char| c == '\'' || c == '\\' || c.is_control()) {
-        true => Value::from(text).to_string(),
-        false => format!("'{text}'"),
-    }
-}
-
-/// `body.id`, or `body['order-id']`.
-pub(super) fn member(parent: &str, key: &str) -> String {
-    let is_plain = key.starts_with(|c: char| !c.is_ascii_digit())
-        && key.chars().all(|c| c == '_' || c.is_ascii_alphanumeric());
-    if is_plain { format!("{parent}.{key}") } else { format!("{parent}[{}]", quoted(key)) }
 }
 
 /// The strings and numbers in JSON with their keys and expressions, the least nested first.
@@ -91,7 +47,7 @@ fn leaves(json: &Value) -> Vec<(&str, String, String)> {
 impl Wanted<'_> {
     /// Whether it may differ from run to run.
     pub(super) fn may_vary(self) -> bool {
-        self.is_segment || self.is_unique() || is_id(self.name)
+        self.is_segment || self.is_unique() || (is_id(self.name) && self.value != "0")
     }
 
     /// Whether an equal text in a response is this value, wherever it stands.

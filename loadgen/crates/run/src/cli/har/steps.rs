@@ -13,7 +13,8 @@ use url::form_urlencoded;
 
 use super::{
     recording::{Body, Exchange, header},
-    sources::{Source, Wanted, identifier, is_number, is_token, member, pattern, quoted},
+    sources::{Source, Wanted},
+    words::{identifier, is_number, is_token, member, pattern, quoted},
 };
 
 /// The beginnings of the headers that a browser adds, or that belong to one connection, cache or trace.
@@ -49,6 +50,8 @@ pub(super) struct Journey {
     pub(super) steps: Vec<Step>,
     /// How many of them are the login.
     pub(super) login: usize,
+    /// The path of its page, to which users without a session are sent.
+    pub(super) login_page: Option<String>,
     /// The flow's own values.
     pub(super) values: Vec<(String, String)>,
     pub(super) notes: BTreeSet<String>,
@@ -80,6 +83,14 @@ impl Journey {
         let passwords = Vec::from_iter(exchanges.iter().map(|one| builder.note_passwords(one)));
         let login = passwords.iter().position(|count| *count > 0).filter(|first| passwords[*first] == 1);
         builder.journey.login = login.map_or(0, |index| index + 1);
+        let form = login.map(|index| &exchanges[index]).filter(|one| one.response.url.is_some());
+        let is_own = |path: &&str| {
+            let mut later = exchanges[builder.journey.login..]
+                .iter()
+                .map(|one| one.response.url.as_ref().unwrap_or(&one.url));
+            !is_token(path) && later.all(|url| !url.as_str().contains(path))
+        };
+        builder.journey.login_page = form.map(|one| one.url.path()).filter(is_own).map(str::to_owned);
         for exchange in exchanges {
             let step = builder.step(exchange);
             builder.journey.steps.push(step);

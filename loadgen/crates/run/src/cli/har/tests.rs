@@ -44,6 +44,7 @@ fn pages_hand_tokens_and_ids_to_later_requests() {
     ];
     let expected = [
         "steps = [\"get_login\", \"post_login\"]\nonce = true",
+        "again_on = [401, \"'/login' in (headers.location or url)\"]",
         "save.csrf = \"text | css('input[name=csrf]', 'value')\"",
         "form.user = \"anna\"\nform.word = \"{{ env.PASSWORD }}\"\nform.csrf = \"{{ csrf }}\"",
         "X-Check = \"{{ env.CHECK }}\"",

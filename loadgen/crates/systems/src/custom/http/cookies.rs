@@ -82,7 +82,8 @@ impl Jar {
                 (Some((_, header)), _) => jar.set(header, Site { host, path: "/", has_tls: true }),
                 _ if line.trim().is_empty() || line.starts_with('#') || text.starts_with("HTTP/") => {}
                 (_, &[domain, subdomains, path, secure, expires, name, ref value @ ..])
-                    if value.iter().skip(1).all(|rest| rest.trim().is_empty())
+                    if subdomains.to_ascii_lowercase().parse::<bool>().is_ok()
+                        && value.iter().skip(1).all(|rest| rest.trim().is_empty())
                         && !line.contains(char::REPLACEMENT_CHARACTER) =>
                 {
                     jar.insert(Stored {
@@ -206,6 +207,7 @@ mod tests {
     fn curls_files_are_read() {
         let text = "# Netscape\r\n\r\n#HttpOnly_h\tFALSE\t/\tFALSE\t0\ta\t1\r\nh\tFALSE\t/\tFALSE\t5\told\t2\nSet-Cookie: b=3";
         assert_eq!(Jar::parse(text, "h").unwrap().header(site("h", "/"), "", false).unwrap(), "a=1; b=3");
+        assert!(Jar::parse("Title\t\t\t\t\t\t", "h").is_err());
         assert!(Jar::parse("a=1", "h").unwrap_err().contains("line 1"));
     }
 }
