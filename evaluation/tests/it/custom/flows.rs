@@ -173,6 +173,7 @@ fn a_missed_deadline_is_a_violation_an_empty_list_a_failure_and_a_mistake_neithe
         &server.url,
         "--rate=20",
         "--duration=9s",
+        "--set=client.flows.job.weight=0",
         "--set=client.http.list.expect=text | lenght",
     ]);
     assert!(code > 1 && printed.contains("unknown filter"), "{code}: {printed}");

@@ -62,6 +62,12 @@ impl Inventories {
             (Some(old), Some(base)) if [base, version].contains(&old.version) => (old.intact, old.unlisted),
             _ => return false,
         };
+        // A peer begins with its own. After a restart, it may not even know whom it has kept for.
+        if base.is_none() && key.0 == *user && self.bytes_of.get(user).is_some_and(|bytes| *bytes > 0) {
+            for earlier in Vec::from_iter(self.all.keys().filter(|(_, holder)| *holder == session).cloned()) {
+                self.remove(&earlier);
+            }
+        }
         let own = self.bytes_of.get(user).copied().unwrap_or(0);
         let room = MAX_BYTES.saturating_sub(self.bytes).min(MAX_BYTES_OF_USER.saturating_sub(own));
         let expires = now + INVENTORY_LIFETIME;

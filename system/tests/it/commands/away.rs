@@ -65,7 +65,7 @@ fn an_image_whose_withdrawal_was_not_answered_leaves_nothing_on_the_device() {
     assert_eq!((scene.names(&keys).len(), scene.names(&thumbnails).len()), (1, 1));
     let followers = scene.stop_followers();
     let withdraw = ["withdraw", "photo.sealed.png", "--user", "anna", "--timeout", "2s"];
-    scene.refused(withdraw, "the request may have taken effect");
+    assert_eq!(scene.run(withdraw).code, Some(75), "it is queued");
     signal(&followers, Signal::CONT);
     until("it is done", || scene.run(withdraw).err.contains("no image"));
     assert_eq!((scene.names(&keys), scene.names(&thumbnails)), (vec![], vec![]));

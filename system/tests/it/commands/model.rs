@@ -414,7 +414,8 @@ impl Trial {
 
     /// Copies the data folders, with all changes in that of node 1.
     fn copy_folders(&mut self) {
-        self.done(HOST, "leader transfer --to 1 --operator cluster/operator");
+        let moved = self.run(HOST, "leader transfer --to 1 --operator cluster/operator");
+        assert!(moved.code == Some(0) || moved.err.contains("already the leader"), "{moved:?}");
         self.stop();
         let _ = fs::remove_dir_all(self.folder.path().join("older"));
         assert!(

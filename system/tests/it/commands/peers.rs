@@ -218,11 +218,13 @@ fn the_download_of_another_program_is_left_alone() {
 fn a_peer_that_runs_for_the_first_time_says_what_viewers_cannot_get_from_it() {
     let scene = Scene::new();
     let image = seal(&scene, &["ben=1"], "s.png");
+    // Otherwise the peer would find it.
+    fs::rename(scene.at("s.png"), scene.at("moved.png")).unwrap();
     let anna = Peer::spawn(&scene, "anna", &[]);
     let told = anna.wait_for("not_here");
     assert_eq!(told["images"], 1);
     let library = std::path::Path::new(told["library"].as_str().unwrap());
-    fs::copy(scene.at("s.png"), library.join("s.png")).unwrap();
+    fs::copy(scene.at("moved.png"), library.join("s.png")).unwrap();
     // The image may arrive before his peer is online.
     let ben = Peer::spawn(&scene, "ben", &[]);
     assert_eq!(ben.wait_for("arrived")["image"], *image);

@@ -170,6 +170,12 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
 
     nodes.start(1);
     nodes.type_in("register xia --no-password");
+    assert_eq!(
+        nodes.try_type("list --user ben").status.code(),
+        Some(1),
+        "as after a restore, all sessions have ended"
+    );
+    nodes.type_in("login ben");
     let logged = nodes.type_in("list --user ben");
     assert!(logged.contains("1  anna"), "what was acknowledged is gone: {logged}");
     for id in [2, 3] {

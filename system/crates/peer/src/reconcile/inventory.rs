@@ -137,7 +137,8 @@ impl Reporter<'_> {
                 all.entry(owner).or_default().insert(*image, Held::Unlisted(until_ms));
             }
         }
-        for (owner, copies) in all {
+        // The first report of its own makes the leader forget the others of this session.
+        for (owner, copies) in all.remove_entry(&me.user).into_iter().chain(all) {
             let current = self.send(&owner, copies).await?;
             if listed.get(&owner).is_some_and(|surveyed| surveyed.len() != current) {
                 self.suspicion.raise();

@@ -141,7 +141,11 @@ fn every_way_to_take_access_back_waits_for_the_cluster_in_order() {
         "devices lock-out --others",
     ];
     for line in lines {
-        let ended = scene.run(line.split(' ').chain(["--user", "anna", "--timeout", "200ms"]));
+        let mut words = Vec::from_iter(line.split(' '));
+        // The options of `sessions` precede its subcommand.
+        let at = if words[0] == "sessions" { 1 } else { words.len() };
+        words.splice(at..at, ["--user", "anna", "--timeout", "200ms"]);
+        let ended = scene.run(words);
         assert_eq!(ended.code, Some(75), "{line}: {ended:?}");
     }
     assert_eq!(anna("queue").lines().count(), lines.len());
@@ -151,7 +155,7 @@ fn every_way_to_take_access_back_waits_for_the_cluster_in_order() {
         told += &scene.run(["list", "--user", "anna"]).err;
         anna("queue").starts_with("nothing")
     });
-    assert_eq!([told.matches("done now").count(), told.matches("refused").count()], [9, 1], "{told}");
+    assert_eq!([told.matches("done now").count(), told.matches("refused, queued").count()], [9, 1], "{told}");
     assert_eq!((scene.images("anna").len(), scene.images("ben")), (2, vec![Some(0), Some(5)]));
     assert_eq!(
         ["group members family", "keepers list", "blocked"].map(|line| anna(line).contains("ben")),
