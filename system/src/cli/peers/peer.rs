@@ -235,6 +235,8 @@ pub(crate) async fn keep(
     who: &UserArgs,
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
+    // Many threads read and write its files.
+    veil_env::process::use_small_pages();
     let end = shutdown_signal().context("signals cannot be watched")?;
     // The cluster lists one peer for each session.
     let me = me.enrolled().await?;
