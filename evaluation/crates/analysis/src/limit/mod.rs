@@ -100,6 +100,14 @@ fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<Limit
     let mut reports = measure_all(run, failovers);
     flows::excuse_lack_of_users(&mut reports, run.flows.rows(), &run.scenario);
     flows::excuse_unread(&mut reports, &run.traffic, &run.scenario);
+    // The requests that a mistake in the scenario has failed say nothing about the service.
+    let is_defect = |cause| matches!(cause, Cause::GeneratorFailed | Cause::ClientFailed);
+    let has_own_requests = run.scenario.operation_names().own().len() > 0;
+    if has_own_requests && run.interruptions().first().is_some_and(|first| is_defect(first.cause)) {
+        for report in &mut reports {
+            report.undecided |= !report.holds;
+        }
+    }
     // A count that is too low might have been reached later, unless the run was aborted because it could not.
     if run.interruptions().first().is_some_and(|first| first.cause != Cause::Aborted) {
         for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
