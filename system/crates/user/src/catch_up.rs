@@ -18,10 +18,11 @@ use veil_directory::{
         album::{Grantee, MovePhotos, SetGrants, Share},
         dump::{Restored, Restores},
         receipt::{Receipts, Reregister},
+        recovery::Undelete,
     },
 };
 use veil_env::{moment, os_error::with_causes, system_clock};
-use veil_types::{ImageId, RequestId};
+use veil_types::{ImageId, RequestId, text::best_matches};
 use veil_wire::client::NewImage;
 
 use self::{
@@ -29,7 +30,7 @@ use self::{
     report::Report,
 };
 use crate::{
-    Focus, LoggedIn, Sharing, UserError,
+    Album, Focus, LoggedIn, Sharing, UserError,
     journal::{Noted, State},
     split_title,
 };
@@ -124,7 +125,9 @@ impl LoggedIn {
                 || matches!(&entry.change, Noted::Base(change) if matches!(**change, Change::Withdraw(_)))
             {
                 intent.add(entry);
-            } else if let Noted::Extension(ExtensionCommand::Undelete(undelete)) = entry.change {
+            } else if let Noted::Extension(ExtensionCommand::Undelete(undelete)) = entry.change
+                && undelete.since_ms.is_none()
+            {
                 intent.withdrawn.remove(&undelete.receipt.image);
             }
         }
@@ -231,12 +234,13 @@ impl LoggedIn {
         let kept = if restores.is_empty() { Vec::new() } else { self.kept_copies().await? };
         let (journal, mut report) = (self.journal(), Report::default());
         for copy in kept {
-            let receipt = copy.undelete.receipt;
-            let is_lost = restores.iter().any(|one| one.may_have_lost(RequestId(receipt.image.0).unix_ms()));
+            let receipt = copy.undelete.receipt.clone();
+            let sealed_ms = RequestId(receipt.image.0).unix_ms();
+            let is_lost = restores.iter().any(|one| one.may_have_lost(sealed_ms));
             if !is_lost || copy.until_ms.is_some() || journal.knows(receipt.image) {
                 continue;
             }
-            let command = Reregister { owner: self.user.clone(), receipt: receipt.clone() };
+            let command = Undelete { since_ms: Some(sealed_ms), ..copy.undelete };
             let heading = match refusal_of(self.client.execute(command).timeout(self.timeout).await)? {
                 Some(Refusal::RequestReused { .. }) => continue,
                 Some(refusal) => format!("could not be registered again ({refusal}), so tell the operator"),
@@ -255,12 +259,18 @@ impl LoggedIn {
         Ok(self.own_images().await?.into_iter().map(|line| (line.image, line.title)).collect())
     }
 
-    /// Records again whom an undeleted image was taken back from, so that sealing its folder again does not share it.
-    pub(crate) async fn repeat_revocations(&self, image: ImageId) -> Result<(), UserError> {
+    /// The album that this device last gave this name. A restore may have undone that.
+    pub(crate) async fn album_renamed_to(&self, name: &str) -> Result<Option<Album>, UserError> {
         let mut intent = Intent::default();
         self.journal().changes()?.into_iter().for_each(|entry| intent.add(entry));
-        intent.views.retain(|other, _| *other == image);
-        self.repeat_views(&intent, &mut Report::default()).await.map(drop)
+        let ids = best_matches(name, Vec::from_iter(intent.renamed), |(_, name)| name);
+        let [(id, _)] = ids[..] else { return Ok(None) };
+        for album in Album::all(self.own_images().await?) {
+            if self.album_id(&album).await? == Some(id) {
+                return Ok(Some(album));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the images that were taken back from somebody.

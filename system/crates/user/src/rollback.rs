@@ -18,7 +18,9 @@ impl Device {
         };
         match (last, next) {
             (Some(proof), None) => client.execute(RecordRollback { proof }).timeout(self.timeout).await?,
-            (_, Some(new)) if next != last => journal.store_checkpoint(&new)?,
+            (_, Some(new)) if last.is_none_or(|last| new.replaces(&last, veil_env::system_clock()())) => {
+                journal.store_checkpoint(&new)?;
+            }
             _ => {}
         }
         Ok(next.is_none())

@@ -55,7 +55,6 @@ impl LoggedIn {
     #[doc(hidden)]
     pub async fn undelete(&self, copy: &KeptCopy) -> Result<(), UserError> {
         self.client.execute(copy.undelete.clone()).timeout(self.timeout).await?;
-        self.journal().store_receipt(&copy.undelete.receipt)?;
-        self.repeat_revocations(copy.undelete.receipt.image).await
+        Ok(self.journal().store_receipt(&copy.undelete.receipt)?)
     }
 }

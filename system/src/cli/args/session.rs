@@ -58,6 +58,15 @@ impl UserArgs {
         }
     }
 
+    /// The same for a command that leaves out those from whom a photo was taken back. A rollback would hide them.
+    pub(crate) async fn logged_in_to_share(&self) -> anyhow::Result<LoggedIn> {
+        let me = self.session().await?;
+        if me.journal().last_change().is_some() && !me.is_cluster_away().await {
+            notice_rollback(&me, me.timeout).await;
+        }
+        self.logged_in().await
+    }
+
     /// The user's session on this device, without sending anything.
     pub(crate) async fn session(&self) -> anyhow::Result<LoggedIn> {
         let me = self.cluster.device()?.logged_in(self.user.clone()).await?;
@@ -82,18 +91,21 @@ pub(crate) async fn with_checkpoint<T>(
     if has_changed || (before.is_some() && done.is_ok()) {
         let limit = if has_changed { DELIVERY } else { CHECKPOINT };
         let timeout = me.short_deadline(limit).await.saturating_duration_since(Instant::now());
-        if matches!(LoggedIn { timeout, ..me.clone() }.check_history().await, Ok(true)) {
-            match Box::pin(me.relogin(Relogin::IfLost)).await {
-                Ok(me) => Box::pin(catch_up(&me)).await,
-                Err(_) => {
-                    complain(
-                        "the cluster has lost changes of yours: log in again, so that they are repeated",
-                    );
-                }
+        notice_rollback(&me, timeout).await;
+    }
+    done
+}
+
+/// Takes a checkpoint. After a rollback, it logs in again, and repeats what was lost.
+async fn notice_rollback(me: &LoggedIn, timeout: Duration) {
+    if matches!(LoggedIn { timeout, ..me.clone() }.check_history().await, Ok(true)) {
+        match Box::pin(me.relogin(Relogin::IfLost)).await {
+            Ok(me) => Box::pin(catch_up(&me)).await,
+            Err(_) => {
+                complain("the cluster has lost changes of yours: log in again, so that they are repeated");
             }
         }
     }
-    done
 }
 
 /// Whether something has failed because the cluster did not answer.

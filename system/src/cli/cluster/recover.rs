@@ -30,6 +30,9 @@ pub struct RecoverArgs {
     /// Recover the cluster. Without this option, nothing is changed.
     #[arg(long)]
     yes: bool,
+    /// Take every photo back from all its viewers, so that no revoked or used view returns. Owners then share again.
+    #[arg(long)]
+    revoke_views: bool,
     /// Print JSON, for scripts.
     #[arg(long)]
     json: bool,
@@ -39,7 +42,7 @@ pub struct RecoverArgs {
 ///
 /// # Errors
 /// If `--yes` is missing, other members still answer, or the folder cannot be used.
-pub(super) fn recover(RecoverArgs { config, yes, json }: &RecoverArgs) -> anyhow::Result<()> {
+pub(super) fn recover(RecoverArgs { config, yes, revoke_views, json }: &RecoverArgs) -> anyhow::Result<()> {
     let config = NodeConfig::load(config)?;
     let name = || format!("data folder {}", shown(&config.data));
     let there = std::fs::metadata(&config.data).with_context(name)?;
@@ -60,15 +63,21 @@ pub(super) fn recover(RecoverArgs { config, yes, json }: &RecoverArgs) -> anyhow
         tell(config.id, &contents, &others)?;
     }
     anyhow::ensure!(*yes, "nothing was changed: use --yes to make node {} the only member", config.id);
+    let entries = survivor.rollback_entries(system_clock()(), *revoke_views);
+    anyhow::ensure!(
+        !revoke_views || !entries.is_empty(),
+        "nothing was changed: --revoke-views needs cluster version 4. Recover without it, make a backup, and restore that with the option"
+    );
     folder.claim(config.id).with_context(name)?;
     let fresh = DiskId::new(system_clock()(), Entropy::from_system().bits());
-    complain(match survivor.recover_as_restore(fresh, system_clock()()).with_context(name)? {
+    survivor.recover_after(fresh, &entries).with_context(name)?;
+    complain(match !entries.is_empty() {
         true => {
             "all sessions end, as after a restore. Ask users without a running peer to log in soon: their devices then \
                  repeat the revocations that were lost"
         }
         false => {
-            "this cluster's version cannot record the loss. Ask all users to check who can see their photos"
+            "this cluster cannot record the loss, because of its version or its quotas. Ask all users to check who can see their photos"
         }
     });
     let SurvivorContents { last, term, committed, at_ms, users, images } = contents;
@@ -98,6 +107,9 @@ fn tell(id: u64, contents: &SurvivorContents, others: &[Member]) -> anyhow::Resu
     for Member { id, client, cluster } in others {
         say(format_args!("node {id} ({client}, {cluster}) does not answer, and will no longer be a member"))?;
     }
+    say(
+        "views that were revoked there work again until the owner's device logs in, unless you use --revoke-views",
+    )?;
     say(
         "if the other nodes still run but cannot be reached from here, they will stop when they reach this node again, and \
          everything that they have acknowledged since is lost",

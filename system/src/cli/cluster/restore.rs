@@ -26,7 +26,10 @@ use tracing::{
 use veil_client::Client;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
-use veil_directory::{CLUSTER_VERSIONS, extension::dump::FullDump};
+use veil_directory::{
+    CLUSTER_VERSIONS,
+    extension::{dump::FullDump, rollback::RevokeViews},
+};
 use veil_env::{
     Entropy,
     disk::Folder,
@@ -69,6 +72,9 @@ pub(crate) struct RestoreArgs {
     /// Restore onto different hosts, given as for `veil cluster init`. Users then run `veil cluster use NAME --nodes`.
     #[arg(long = "host", value_name = "HOST", conflicts_with = "published_host")]
     hosts: Vec<String>,
+    /// Take every photo back from all its viewers, so that no revoked or used view returns. Owners then share again.
+    #[arg(long)]
+    revoke_views: bool,
     #[command(flatten)]
     published: PublishedArgs,
     #[command(flatten)]
@@ -76,7 +82,7 @@ pub(crate) struct RestoreArgs {
 }
 
 pub(super) async fn run(
-    RestoreArgs { file, folder, hosts, published, made }: RestoreArgs,
+    RestoreArgs { file, folder, hosts, revoke_views, published, made }: RestoreArgs,
 ) -> anyhow::Result<()> {
     let archive = match file.as_os_str() == STANDARD {
         true => Archive::read(io::stdin().lock()),
@@ -110,7 +116,8 @@ pub(super) async fn run(
     let (listed, ()) = Unfinished::make(&unfinished, create).with_context(|| shown(&folder))?;
     let restoring = async {
         let has_store =
-            fill(&unfinished, &archive, directory, &nodes, hosts.is_empty(), made.validity()).await?;
+            fill(&unfinished, &archive, directory, &nodes, hosts.is_empty(), made.validity(), revoke_views)
+                .await?;
         listed.finish(|| move_into(&unfinished, &target)).with_context(|| shown(&folder))?;
         File::open(parent)?.sync_all()?;
         anyhow::Ok(has_store)
@@ -127,6 +134,10 @@ pub(super) async fn run(
         text += &format!(
             "\nthe database of `store` has to be empty; then:\n  veil directory load {dump} --operator {operator}"
         );
+    }
+    if !revoke_views {
+        text += "\nviews that were revoked since the backup work again until the device that revoked them logs in. If it may be \
+                 lost, restore with --revoke-views instead";
     }
     let report =
         json!({ "users": users, "images": images, "nodes": all_in_json(&folders), "loaded": !has_store });
@@ -147,7 +158,8 @@ pub(super) async fn verify(bytes: &[u8], parent: &Path) -> anyhow::Result<()> {
     let created = create(parent).or_else(|_| create(&std::env::temp_dir()));
     let (listed, folder) = created.context("cannot create a folder for the trial: set TMPDIR")?;
     let validity = Validity { from: SystemTime::now(), length: TIMEOUT };
-    let filled = async { fill(&folder, &archive, archive.directory()?, &nodes, true, validity).await }.await;
+    let filled =
+        async { fill(&folder, &archive, archive.directory()?, &nodes, true, validity, false).await }.await;
     listed.finish(|| fs::remove_dir_all(&folder))?;
     filled.map(drop)
 }
@@ -160,8 +172,13 @@ async fn fill(
     nodes: &[NodeAddresses],
     has_same_addresses: bool,
     validity: Validity,
+    revokes_views: bool,
 ) -> anyhow::Result<bool> {
     let Some(configs) = write_files(folder, archive, nodes, has_same_addresses, validity)? else {
+        anyhow::ensure!(
+            !revokes_views,
+            "--revoke-views cannot be used for nodes that keep their log in a database"
+        );
         secret::replace(&folder.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?;
         return Ok(true);
     };
@@ -171,7 +188,7 @@ async fn fill(
         let log = Dispatch::default();
         let _quiet = (!tracing::enabled!(Level::INFO)).then(|| set_default(NoSubscriber::new()));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(Box::pin(load(configs, &keys, directory, log))).map(|()| false)
+        runtime.block_on(Box::pin(load(configs, &keys, directory, revokes_views, log))).map(|()| false)
     })
     .await?
 }
@@ -242,6 +259,7 @@ async fn load(
     configs: Vec<NodeConfig>,
     keys: &ClusterKeys,
     directory: FullDump,
+    revokes_views: bool,
     log: Dispatch,
 ) -> anyhow::Result<()> {
     let network = Arc::new(Pipes::default());
@@ -266,7 +284,13 @@ async fn load(
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
     let loaded = async {
         timeout(TIMEOUT, until_upgraded(&client)).await.context("the nodes have not formed a cluster")??;
+        let revocations = RevokeViews::of(
+            directory.base.images.iter().map(|one| one.image.image).filter(|_| revokes_views),
+        );
         load_dump(&client, directory, false, TIMEOUT).with_subscriber(log).await?;
+        for command in revocations {
+            client.execute(command).timeout(TIMEOUT).await?;
+        }
         timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
     };
     let loaded = loaded.await;

@@ -235,7 +235,8 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             of.submit(&me, &album, change.into_iter().collect(), |_| text, json!({ "views": views })).await
         }
         AlbumCommand::Approve { of, viewer, views } => {
-            let (me, album) = of.find(None).await?;
+            let me = of.who.logged_in_to_share().await?;
+            let album = of.among(&me, Some(&me.user)).await?;
             let image = requested(&me, &album, &viewer).await?;
             let Approval { changes, taken_back, uncertain, .. } = me.approval(image, &viewer, views).await?;
             if uncertain > 0 {

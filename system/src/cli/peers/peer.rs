@@ -99,7 +99,7 @@ pub(crate) struct PeerArgs {
     /// images have no titles then, because cameras write the time into the names of files.
     #[arg(long, requires = "watch")]
     watch_strip_metadata: bool,
-    /// If your session on this device was ended from another one, exit until you run `veil login`. Without this option, a
+    /// If your session on this device has ended, for whatever reason, exit until you run `veil login`. Without this option, a
     /// peer that starts logs in again with your key, and says so.
     #[arg(long)]
     stay_logged_out: bool,
@@ -199,7 +199,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
         strips_metadata: watch_strip_metadata,
         ..rule
     });
-    let me = session(&who, if args.stay_logged_out { Relogin::IfLost } else { Relogin::Always }).await?;
+    let me = session(&who, if args.stay_logged_out { Relogin::Never } else { Relogin::Always }).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
@@ -221,7 +221,8 @@ pub(super) async fn session(who: &UserArgs, when: Relogin) -> anyhow::Result<Log
         Err(error @ UserError::NotLoggedIn { .. }) => {
             // Otherwise its expiry, or a later restore, would be a reason to log in.
             me.home.forget_session(&me.user)?;
-            Err(anyhow::Error::new(error).context("the session was ended from another device"))
+            Err(anyhow::Error::new(error)
+                .context("the session was ended from another device or by a restore, or has expired"))
         }
         me => Ok(me?),
     }

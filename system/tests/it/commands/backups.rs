@@ -192,3 +192,47 @@ fn invitations_and_codes_work_after_the_cluster_has_moved() {
     let listed = ended.out.lines().last().unwrap();
     assert!(listed.matches("127.0.9.").count() == 3 && !listed.contains("127.0.0.1:"), "{listed}");
 }
+
+#[test]
+fn the_operator_can_keep_revoked_views_from_returning_without_the_owners_device() {
+    with_a_cluster(
+        r#"veil cluster backup cluster -o backup.tar
+        stop; veil cluster restore backup.tar new --revoke-views
+        veil cluster recover --config cluster/n1/node.toml --yes --revoke-views
+        for folder in cluster new; do
+            if [ $folder = new ]; then start new; else veil node --config cluster/n1/node.toml & fi
+            as_operator $folder login dora
+            as_operator $folder view photo.sealed.png -o seen.png && exit 1
+            cy login cy; cy grant photo.sealed.png dora 1
+            as_operator $folder view photo.sealed.png -o $folder.png; cmp photo.png $folder.png
+            stop
+        done"#,
+    );
+}
+
+#[test]
+fn sealing_a_folder_again_right_after_a_rollback_undoes_no_revocation() {
+    let ended = with_a_cluster(
+        r#"mkdir trip; { cat photo.png; echo lake; } > trip/lake.png
+        stop; cp -a cluster copy; start cluster
+        cy seal trip --for dora=1 -o out; cy revoke out/*.png dora
+        stop; start copy
+        as_operator copy login dora
+        cy seal trip --for dora=1 -o again"#,
+    );
+    assert!(ended.err.contains("dora gets no new views"), "{ended:?}");
+}
+
+#[test]
+fn a_queued_revocation_finds_an_album_whose_new_name_a_restore_has_lost() {
+    with_a_cluster(
+        r#"{ cat photo.png; echo lake; } | cy seal - -o lake.png --album Trip --for dora=1
+        veil cluster backup cluster -o backup.tar
+        cy album rename Trip Private
+        stop; veil album revoke Private dora --home cy --timeout 1s || test $? = 75
+        veil cluster restore backup.tar new; start new
+        cy login cy; cy list; as_operator new login dora
+        as_operator new view photo.sealed.png -o other.png
+        ! as_operator new view lake.png -o seen.png"#,
+    );
+}

@@ -188,7 +188,7 @@ pub fn album_name_taken() -> Refusal {
 }
 
 impl Directory {
-    fn atomically(&mut self, change: impl FnOnce(&mut Self) -> Result<(), Refusal>) -> Applied {
+    pub(crate) fn atomically(&mut self, change: impl FnOnce(&mut Self) -> Result<(), Refusal>) -> Applied {
         let mut after = self.clone();
         change(&mut after)?;
         *self = after;
@@ -196,7 +196,7 @@ impl Directory {
     }
 
     /// Returns the part that is news to the grantee.
-    fn set_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
+    pub(crate) fn set_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
         let Share { grantee, views, images } = share;
         let mut changed = Vec::new();
         for image in images {

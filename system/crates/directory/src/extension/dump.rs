@@ -254,7 +254,10 @@ impl Execute for RestoreExtensions {
         for record in self.records {
             count += u64::from(after.put_extension(record)?);
         }
-        Quota::Bytes.check(None, after.index.accounts.bytes(), after.quotas().bytes)?;
+        // A quota that was lowered must not keep a recovery from being recorded.
+        if directory.cluster_version < 4 || after.index.accounts.bytes() > directory.index.accounts.bytes() {
+            Quota::Bytes.check(None, after.index.accounts.bytes(), after.quotas().bytes)?;
+        }
         *directory = after;
         Ok(Effect::Restored { count })
     }

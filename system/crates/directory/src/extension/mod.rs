@@ -185,6 +185,7 @@ commands! {
     batch::AcknowledgeBatch since 3,
     recovery::Undelete since 4,
     rollback::RecordRollback since 4,
+    rollback::RevokeViews since 4,
 }
 
 questions! {

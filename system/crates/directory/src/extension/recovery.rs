@@ -74,10 +74,10 @@ impl Question for RecoveryRecords {
     }
 }
 
-/// Registers a deleted image again, without viewers.
+/// Registers an image again that was deleted or lost, without viewers.
 ///
-/// Its revision starts at the directory's clock. So its permission blocks are newer than all earlier ones, and a device
-/// that has deleted it can tell that the owner has wanted it back since.
+/// Its revision starts at the time since which the owner wants it. So its permission blocks are newer than those from before
+/// the deletion, and a device that has deleted it can tell which decision came last.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Undelete {
     /// The user who asks.
@@ -86,6 +86,13 @@ pub struct Undelete {
     pub record: RecoveryRecord,
     /// The content of the record. The leader replaces it by what it finds there.
     pub receipt: Receipt,
+    /// That time, if this repeats a decision that a restore has lost. Milliseconds since the Unix epoch.
+    pub since_ms: Option<u64>,
+}
+
+impl Undelete {
+    /// No other image has been changed so often that its revision is a time since 2004.
+    pub const MIN_REVISION: u64 = 1 << 40;
 }
 
 impl UserRequest for Undelete {
@@ -102,7 +109,7 @@ impl Execute for Undelete {
         let id = self.receipt.image;
         let done = self.receipt.register(directory, self.owner)?;
         if let Some(image) = directory.images.get_mut(&id) {
-            Arc::make_mut(image).revision = directory.clock_ms;
+            Arc::make_mut(image).revision = self.since_ms.unwrap_or(u64::MAX).min(directory.clock_ms);
         }
         Ok(done)
     }

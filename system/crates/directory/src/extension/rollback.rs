@@ -5,14 +5,15 @@
 
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::ClusterKeys;
-use veil_types::RequestId;
+use veil_types::{ImageId, RequestId, codec::untrusted};
 
 use super::{
     AnyAction, LogEntry,
+    album::{Grantee, Share},
     dump::{ExtensionRecord, RestoreExtensions, Restored},
 };
 use crate::{
-    Actor, Applied, Directory, Effect, EndSessions, Permission, UserRequest,
+    Actor, Applied, Directory, Effect, EndSessions, MAX_RECORDS, Permission, REQUEST_WINDOW_MS, UserRequest,
     command::Execute,
     question::{Context, Question, QuestionError},
 };
@@ -31,6 +32,12 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// Whether a device whose clock shows `now_ms` stores it in place of the `last` one. A cluster that was resumed with a
+    /// slow clock issues older ones, and only sees the gap once its clock is right. One from the future proves nothing.
+    pub fn replaces(&self, last: &Self, now_ms: u64) -> bool {
+        self.clock_ms > last.clock_ms || (self != last && last.clock_ms > now_ms + REQUEST_WINDOW_MS)
+    }
+
     /// Whether this cluster has issued it in a history that the directory has lost, without knowing that.
     pub fn proves_rollback(&self, directory: &Directory, keys: &ClusterKeys, now_ms: u64) -> bool {
         keys.tag(PURPOSE, &self.clock_ms.to_be_bytes()) == self.tag
@@ -92,6 +99,44 @@ impl Execute for RecordRollback {
     }
 }
 
+/// Takes images back from all their viewers, for an operator who cannot know which revocations were lost.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeViews {
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_RECORDS>")]
+    images: Vec<ImageId>,
+}
+
+impl RevokeViews {
+    /// The commands for any number of images.
+    pub fn of(images: impl Iterator<Item = ImageId>) -> Vec<Self> {
+        Vec::from_iter(images).chunks(MAX_RECORDS).map(|images| Self { images: images.to_vec() }).collect()
+    }
+}
+
+impl UserRequest for RevokeViews {
+    const NAME: &'static str = "revoke_views";
+    type Reply = ();
+}
+
+impl Execute for RevokeViews {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Operator
+    }
+
+    fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+        directory.atomically(|directory| {
+            for id in self.images {
+                let Some(image) = directory.images.get(&id).cloned() else { continue };
+                let owner = Grantee::User(image.owner.clone());
+                for (grantee, _) in image.all_grants().filter(|(grantee, _)| *grantee != owner) {
+                    directory.set_share(&image.owner, Share { grantee, views: 0, images: vec![id] })?;
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
 impl Directory {
     /// Moves the clock forward, and remembers the gap.
     pub(crate) fn advance_clock(&mut self, now_ms: u64) {
@@ -122,15 +167,16 @@ impl Directory {
     }
 
     /// The log entries that record the loss of all changes between this state and `now_ms`, for an operator who knows of
-    /// it. Any cluster of version 3 can apply them, and an older one gets none. They leave the clock as it is.
+    /// it. They leave the clock as it is. There are none if the directory would refuse one, as it does below cluster version 3,
+    /// or below 4 if it `revokes_views`.
     #[doc(hidden)]
-    pub fn rollback_entries(&self, now_ms: u64) -> Vec<LogEntry> {
+    pub fn rollback_entries(&self, now_ms: u64, revokes_views: bool) -> Vec<LogEntry> {
         let at_ms = self.clock_ms;
         let loss = ExtensionRecord::Restored(Restored { taken_ms: at_ms, at_ms: now_ms.max(at_ms) });
         let record = AnyAction::Extension(RestoreExtensions { records: vec![loss] }.into());
-        if self.cluster_version < record.required_version() {
-            return Vec::new();
-        }
+        let revocations = RevokeViews::of(self.images.keys().copied().filter(|_| revokes_views));
+        let revocations =
+            revocations.into_iter().map(|one| (Actor::Operator, AnyAction::Extension(one.into())));
         let logouts = self.users.keys().filter_map(|user| {
             let (session, _) = self.sessions_of(user).find(|(_, session)| session.lives_at(at_ms))?;
             Some((
@@ -144,11 +190,13 @@ impl Directory {
             actor,
             action,
         };
-        [(Actor::Operator, record)]
-            .into_iter()
-            .chain(logouts)
-            .zip(u128::from(now_ms) << 32..)
-            .map(entry)
-            .collect()
+        let actions = [(Actor::Operator, record)].into_iter().chain(revocations).chain(logouts);
+        let entries = Vec::from_iter(actions.zip(u128::from(now_ms) << 32..).map(entry));
+        let mut trial = self.clone();
+        let are_accepted = entries.iter().all(|entry| {
+            entry.action.required_version() <= self.cluster_version
+                && trial.apply_entry(entry.clone()).is_ok()
+        });
+        if are_accepted { entries } else { Vec::new() }
     }
 }

@@ -128,7 +128,8 @@ fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its
 
     let before = (*fixture.directory.images[&image]).clone();
     fixture.withdraws("anna", image).unwrap();
-    let undelete = Undelete { owner: name("anna"), receipt: open(1, "anna").unwrap(), record };
+    let undelete =
+        Undelete { owner: name("anna"), receipt: open(1, "anna").unwrap(), record, since_ms: None };
     let by = |user| Actor::Session(session(&name(user)));
     assert!(matches!(fixture.extends(by("carl"), undelete.clone()), Err(Refusal::NotYou { .. })));
     fixture.extends(by("anna"), undelete).unwrap();
@@ -150,6 +151,11 @@ fn only_a_checkpoint_of_a_lost_history_proves_a_rollback_and_only_once() {
     let mut copy = Fixture { directory: live.directory.clone(), number: 2_000, work: 0 };
     live.directory.advance_clock(NOW + 2_000);
     let [lost, forged] = [1, 2].map(|secret| next(&live, secret, None));
+    let replaces = |now_ms| shared.unwrap().replaces(&lost.unwrap(), now_ms);
+    assert!(
+        !replaces(NOW + 9_000) && replaces(NOW - 3_600_000),
+        "only one from the future gives way to an older one"
+    );
     // Before and after the copy has had commands of its own.
     for clock_ms in [NOW, NOW + 5_000, NOW + 8_000] {
         copy.directory.advance_clock(clock_ms);

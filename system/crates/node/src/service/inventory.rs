@@ -90,6 +90,7 @@ impl ClientService {
                     owner: owner.clone(),
                     record: record.clone(),
                     receipt: record.open(&directory, &keys, owner).filter(is_usable)?,
+                    since_ms: None,
                 };
                 Some(Recoverable { undelete, until_ms: *until_ms })
             },

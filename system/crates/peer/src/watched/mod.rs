@@ -281,7 +281,7 @@ impl WatchedFolder {
             self.batch().plan(&self.me, &photo, &title).await.map_err(|error| not_now(error.into()))?;
         for whom in &plan.withheld {
             veil_env::warn!(
-                "{}: {whom} gets no new views, because that would undo a revocation",
+                "{}: {whom} gets no new views, because that could undo a revocation",
                 shown(&found.path)
             );
         }

@@ -13,6 +13,8 @@ pub enum Relogin {
     Always,
     /// If it has expired, or the cluster was restored; not if the user has ended it.
     IfLost,
+    /// Not at all, because an expiry or a restore hides whether the user has ended it.
+    Never,
 }
 
 impl LoggedIn {
@@ -30,6 +32,9 @@ impl LoggedIn {
             Ok(_) => return Ok(me),
         }
         let Self { user, home, .. } = &me;
+        if when == Relogin::Never {
+            return Err(UserError::NotLoggedIn { user: user.clone() });
+        }
         let device = Device { client: me.client.without_session(), ..me.device() };
         // The session may be newer than what a rollback has left.
         device.check_history(user).await?;
@@ -51,7 +56,7 @@ impl LoggedIn {
             true => Ok(true),
             false => me.has_missed_restore(&client).await,
         };
-        if when == Relogin::Always && !matches!(is_wanted, Ok(true)) {
+        if when == Relogin::Always && !has_expired {
             veil_env::warn!(
                 "the session of {user} on this device was ended or revoked, and the device has logged in again with its key. \
                  `veil peer --stay-logged-out` would not. To keep a device out, use `veil devices lock-out` on another one"

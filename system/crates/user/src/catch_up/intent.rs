@@ -49,12 +49,13 @@ impl Intent {
                 // Whom it was taken back from matters again if it is undeleted.
                 self.views.entry(image).and_modify(|all| all.retain(|_, views| *views == Some(0)));
             }
-            Noted::Extension(ExtensionCommand::Undelete(undelete)) => {
+            Noted::Extension(ExtensionCommand::Undelete(undelete)) if undelete.since_ms.is_none() => {
                 // Another device may have deleted it.
                 self.withdrawn
                     .entry(undelete.receipt.image)
                     .or_insert(at_ms.saturating_sub(REQUEST_WINDOW_MS));
-                self.undeleted.insert(undelete.receipt.image, *undelete);
+                self.undeleted
+                    .insert(undelete.receipt.image, Undelete { since_ms: Some(at_ms), ..*undelete });
             }
             Noted::Extension(ExtensionCommand::RenameAlbum(rename)) => {
                 self.renamed.insert(rename.album, rename.name);

@@ -9,6 +9,7 @@ use veil_directory::{
     extension::{
         access::{SealedAs, SealedFrom},
         album::Ending,
+        recovery::Undelete,
     },
 };
 use veil_types::ImageId;
@@ -42,7 +43,15 @@ impl LoggedIn {
         let hint = noted.filter(|_| same.is_empty());
         let all: Vec<_> = same.iter().chain(&similar).map(|sealed| sealed.image).chain(hint).collect();
         let grants = self.photo_grants(&all).await?;
-        let taken_back = self.taken_back(&grants, viewers).await?;
+        let mut new = viewers.clone();
+        new.retain(|whom| grants.iter().all(|grant| grant.whom != *whom));
+        let mut taken_back = self.taken_back(&grants, viewers).await?;
+        // An image that came back from a keeper has lost the record of its revocations.
+        if !new.is_empty()
+            && self.sharing(&all).await?.iter().any(|one| one.details.revision >= Undelete::MIN_REVISION)
+        {
+            taken_back.extend(new);
+        }
         let (album, name) = split_title(title);
         // Whether a file's name becomes the title is a setting, so no name matches any.
         let is_alike = |known: &str| known == name || known.is_empty() || name.is_empty();

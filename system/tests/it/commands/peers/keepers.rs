@@ -115,6 +115,10 @@ fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_tim
     scene.done(["view", &images[0], "--user", "anna", "-o", "opened.png"]);
     assert_eq!(fs::read(scene.at("opened.png")).unwrap(), fs::read(scene.at("photo.png")).unwrap());
     scene.refused(["view", "1.png", "--user", "ben"], "no grant");
+    fs::create_dir(scene.at("again")).unwrap();
+    fs::copy(scene.at("photo.png"), scene.at("again/photo.png")).unwrap();
+    let again = scene.run(["seal", "again", "--for", "ben=1", "--user", "anna"]);
+    assert!(again.err.contains("ben gets no new views"), "{again:?}");
 
     let trash = scene.home().join("library/ben/.veil/deleted");
     let name = scene.names(&trash).remove(0);

@@ -194,16 +194,15 @@ impl Survivor {
         self.recover_after(fresh, &[])
     }
 
-    /// The same, and records it as a restore at this time, so that devices repeat what was lost. Returns `false` if the
-    /// cluster version is too old for that.
+    /// The entries that record the recovery as a restore at this time, so that devices repeat what was lost.
     #[doc(hidden)]
-    pub fn recover_as_restore(self, fresh: DiskId, now_ms: u64) -> Result<bool, RecoverError> {
-        let commands = self.machine.directory.rollback_entries(now_ms);
-        self.recover_after(fresh, &commands).map(|()| !commands.is_empty())
+    pub fn rollback_entries(&self, now_ms: u64, revokes_views: bool) -> Vec<LogEntry> {
+        self.machine.directory.rollback_entries(now_ms, revokes_views)
     }
 
     /// The membership follows the `commands`, so that no interrupted recovery can serve without them.
-    fn recover_after(mut self, fresh: DiskId, commands: &[LogEntry]) -> Result<(), RecoverError> {
+    #[doc(hidden)]
+    pub fn recover_after(mut self, fresh: DiskId, commands: &[LogEntry]) -> Result<(), RecoverError> {
         let state = self.journal.state();
         let before = self.machine.applied;
         let voted = state.vote.map_or(0, |vote| vote.leader_id.term);
