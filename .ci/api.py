@@ -192,6 +192,12 @@ class Printer:
             if item["is_dyn_compatible"]:
                 yield f"{path} dyn"
             yield from self.members(path, members)
+            # rustdoc lists these under their type too, but only while it is in the same crate.
+            for block in self.crate.items(item["implementations"]):
+                target = self.api.resolve(self.crate, block["for"].get("resolved_path", {}).get("id"))
+                is_exported = target in self.api.paths and not block["blanket_impl"]
+                if target and is_exported and target.crate is not self.crate:
+                    yield f"{self.api.name_of(target)} impl {self.path(block['trait'])}"
         elif kind in ("struct", "enum"):
             yield f"{path} {kind}{self.generics(item['generics'])}"
             yield from self.fields(path, item) if kind == "struct" else self.variants(path, item)

@@ -378,7 +378,10 @@ fn report(
     } else {
         let note =
             words::earlier_rules(&run, &assessment).map(|note| format!("note: {}\n", escape::line(&note)));
-        terminal::render_run(&run, &assessment, &html, detail) + &note.unwrap_or_default()
+        terminal::coloured(
+            terminal::render_run(&run, &assessment, &html, detail),
+            assessment.judgement.verdict,
+        ) + &note.unwrap_or_default()
     };
     console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(assessment.judgement.verdict.into())

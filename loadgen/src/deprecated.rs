@@ -15,13 +15,12 @@ pub mod cluster {
     #[deprecated = "moved to `loadgen::link`"]
     pub use loadgen_cluster::link::OUTSIDE;
     #[deprecated = "use `in_simulation`"]
-    pub use loadgen_drivers::in_simulation as in_a_world;
+    pub use loadgen_veil::in_simulation as in_a_world;
 
     #[deprecated = "use `DriverError`"]
     pub type ClusterError = loadgen_cluster::DriverError;
 
-    #[deprecated = "internal: drivers start their own proxies"]
-    pub type Detours = loadgen_drivers::routes::Routes;
+    pub use crate::compat::cluster::Detours;
 
     #[deprecated = "use `DriverFuture`"]
     pub type Doing<'a> = loadgen_cluster::DriverFuture<'a>;

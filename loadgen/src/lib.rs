@@ -62,16 +62,16 @@ pub mod cluster {
     pub use loadgen_cluster::{
         ClockControl, Cluster, Containers, Crash, Description, DiskControl, Driver, DriverError,
         DriverFuture, FIRST_DATABASE, FIRST_PEER, FirstRun, Host, LinkControl, LinkNeeds, MachineControl,
-        NodeControl, NodeLimits, NodeState, NodeStates, Server, SlowDisk, StartOptions, WrongClock,
-        process_name,
+        NodeControl, NodeLimits, NodeState, NodeStates, Server, SlowDisk, WrongClock, process_name,
     };
-    pub use loadgen_docker::DockerCluster;
-    pub use loadgen_drivers::{
-        PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses, SimulatedCluster,
-        first_panic, in_simulation,
-    };
+    pub use loadgen_drivers::{ServerOptions, ServerProcesses};
     pub use loadgen_run::{cli::node as child, start_cluster as start};
+    pub use loadgen_veil::{
+        PeerOptions, PeerProcesses, ProcessCluster, SimulatedCluster, StartOptions, first_panic,
+        in_simulation,
+    };
 
+    pub use crate::compat::cluster::DockerCluster;
     #[doc(hidden)]
     pub use crate::deprecated::cluster::{
         ClusterError, Detours, Doing, OUTSIDE, Outside, Security, in_a_world,
@@ -101,13 +101,15 @@ pub mod cli {
 /// The faults that a scenario can inject.
 pub mod fault {
     pub use loadgen_scenario::fault::{
-        Bridge, Clock, Cut, Definition, Dice, Direction, DiskError, DiskFull, DiskHang, Effect, FaultError,
-        FaultFuture, Flapping, Halves, Healthy, Ignore, Kill, Link, OneWay, Partition, Pause, Period,
-        PowerCut, Reach, Replace, Restart, Setting, Settings, Share, Speed, Stall, Stop, Throttle, Upgrade,
-        table,
+        Bridge, Clock, Cut, Dice, Direction, DiskError, DiskFull, DiskHang, Flapping, Halves, Healthy,
+        Ignore, Kill, Link, OneWay, Partition, Pause, Period, PowerCut, Reach, Replace, Restart, Setting,
+        Settings, Share, Speed, Stall, Stop, Throttle, Upgrade, table,
     };
 
-    pub use crate::compat::fault::{BitRot, FaultKind};
+    pub use crate::compat::{
+        definition::{Definition, Effect, FaultError, FaultFuture},
+        fault::{BitRot, FaultKind},
+    };
 
     #[doc(hidden)]
     pub use crate::deprecated::fault::{FaultLog, inject_all};
@@ -183,15 +185,15 @@ pub mod run {
 /// What happens in a run, and when.
 pub mod scenario {
     pub use loadgen_scenario::{
-        Arrival, Cluster, Comparison, Database, Distance, Driver, Edit, EtcdRead, EtcdSettings,
-        FailoverFigure, GaleraSettings, HistoryCheck, Host, Images, Implied, LimitError, MariaDbFlush,
-        MariaDbSettings, MariaDbUpdate, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind,
-        ScenarioChange, ScenarioError, SlowDisk, SplitError, Stage, System, When, Window, history_checks,
+        Arrival, Comparison, Database, Distance, Driver, Edit, EtcdRead, EtcdSettings, FailoverFigure,
+        GaleraSettings, HistoryCheck, Host, Images, Implied, LimitError, MariaDbFlush, MariaDbSettings,
+        MariaDbUpdate, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind, ScenarioChange,
+        ScenarioError, SlowDisk, SplitError, Stage, System, When, Window, history_checks,
     };
 
     pub use crate::compat::fault::{Chaos, Fault, Target};
     pub use crate::compat::scenario::{
-        Combination, Experiment, Limit, Load, Metric, Pass, Scenario, ScenarioText,
+        Cluster, Combination, Experiment, Limit, Load, Metric, Pass, Scenario, ScenarioText,
     };
     pub use crate::fault;
 

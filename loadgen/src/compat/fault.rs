@@ -14,14 +14,17 @@ use loadgen_cluster::link::Quality;
 use loadgen_scenario::{
     Member, When,
     fault::{
-        self as inner, Bridge, Capability, Clock, Cut, Definition, Direction, DiskError, DiskFull, DiskHang,
-        Effect, Flapping, Halves, Ignore, Kill, Link, OneWay, Partition, Pause, Period, PowerCut, Reach,
-        Replace, Restart, Share, Stop, Throttle, Upgrade,
+        self as inner, Bridge, Clock, Cut, Dice, Direction, DiskError, DiskFull, DiskHang, Flapping, Halves,
+        Ignore, Kill, Link, OneWay, Partition, Pause, Period, PowerCut, Properties, Reach, Replace, Restart,
+        Settings, Share, Site, Stop, Throttle, Upgrade,
     },
 };
 use veil_types::NodeId;
 
-use super::convert::{OperationNames, Released, convert};
+use super::{
+    convert::{OperationNames, Released, convert},
+    definition::{Definition, Effect, effect},
+};
 
 /// No scenario has a node with such a number, or a period of as many seconds.
 const FIRST_HANDLE: u64 = 1 << 62;
@@ -90,6 +93,36 @@ macro_rules! faults {
                 }
             }
         }
+
+        $(impl Definition for $fault {
+            fn name(&self) -> &'static str {
+                self.inner_properties().name
+            }
+
+            fn about(&self) -> &'static str {
+                self.inner_properties().about
+            }
+
+            fn participle(&self) -> &'static str {
+                self.inner_properties().participle
+            }
+
+            fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+                effect(&(*self).into(), nodes, node)
+            }
+
+            fn inner_properties(&self) -> Properties {
+                inner::Definition::properties(self)
+            }
+
+            fn settings(&mut self) -> Settings<'_> {
+                inner::settings(inner::Definition::keys(self))
+            }
+
+            fn draw(&mut self, dice: &mut Dice) {
+                inner::Definition::draw(self, dice);
+            }
+        })*
 
         $(impl From<$fault> for FaultKind {
             fn from(fault: $fault) -> Self {
@@ -191,37 +224,13 @@ impl Released for FaultKind {
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct BitRot;
 
-impl Definition for BitRot {
-    fn name(&self) -> &'static str {
-        inner::BitRot::default().name()
+impl inner::Definition for BitRot {
+    fn properties(&self) -> Properties {
+        inner::BitRot::default().properties()
     }
 
-    fn about(&self) -> &'static str {
-        inner::BitRot::default().about()
-    }
-
-    fn participle(&self) -> &'static str {
-        inner::BitRot::default().participle()
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        inner::BitRot::default().effect(nodes, node)
-    }
-
-    fn capability(&self) -> Capability {
-        inner::BitRot::default().capability()
-    }
-
-    fn has_one_target(&self) -> bool {
-        inner::BitRot::default().has_one_target()
-    }
-
-    fn affected(&self, nodes: usize) -> usize {
-        inner::BitRot::default().affected(nodes)
-    }
-
-    fn recovery(&self, usually: Duration) -> Duration {
-        inner::BitRot::default().recovery(usually)
+    fn effect(&self, site: &Site) -> Box<dyn inner::Effect> {
+        inner::BitRot::default().effect(site)
     }
 }
 

@@ -3,7 +3,9 @@
 //! Each converts at the boundary, and leaves the work to an inner crate. Nothing here changes, except to follow those.
 
 pub(crate) mod cli;
+pub(crate) mod cluster;
 pub mod convert;
+pub(crate) mod definition;
 pub(crate) mod fault;
 pub(crate) mod limit;
 pub(crate) mod live;

@@ -3,9 +3,13 @@
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use loadgen_scenario::{
-    Arrival, Cluster, Comparison, FailoverFigure, HistoryCheck, Images, Implied, LimitError, OperationKind,
-    Origin, OutcomeKind, ScenarioChange, ScenarioError, SplitError, Stage, Window, legacy,
+    Arrival, Comparison, Coordinator, Database, Distance, Driver, FailoverFigure, HistoryCheck, Host, Images,
+    Implied, LimitError, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind, Policy,
+    ScenarioChange, ScenarioError, SlowDisk, SplitError, Stage, System, Window, custom::Custom, legacy,
 };
+use loadgen_veil::settings;
+use veil_config::CoordinatorConfig;
+use veil_election::balance::PolicyName;
 use veil_types::text::folded;
 
 use super::{
@@ -50,7 +54,7 @@ impl Released for Scenario {
         }
         Self {
             seed: inner.seed,
-            cluster: inner.cluster,
+            cluster: Released::from_inner(inner.cluster),
             load: released(inner.load),
             faults: released(inner.faults),
             chaos: released(inner.chaos),
@@ -61,7 +65,7 @@ impl Released for Scenario {
     fn to_inner_with(&self, _: OperationNames) -> Self::Inner {
         Self::Inner {
             seed: self.seed,
-            cluster: self.cluster.clone(),
+            cluster: self.cluster.to_inner(),
             load: loadgen_scenario::Load {
                 flows: self.cluster.custom.as_ref().map(|custom| custom.flow_loads()).unwrap_or_default(),
                 ..self.load.to_inner_with(self.names())
@@ -431,5 +435,69 @@ impl Metric {
             Self::Count(outcome) => Inner::Count(outcome),
             Self::Latency { quantile, .. } => Inner::Latency { quantile },
         }
+    }
+}
+
+/// The cluster that a run starts.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Cluster {
+    /// The system that its nodes run.
+    pub system: System,
+    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
+    pub nodes: u32,
+    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
+    pub workers: u32,
+    /// How nodes are started.
+    pub driver: Driver,
+    /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
+    pub hosts: Vec<Host>,
+    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
+    pub tls: bool,
+    /// The resource limits of each node. They do not apply to processes.
+    pub limits: NodeLimits,
+    /// A node whose disk is slow, if one is.
+    pub slow_disk: Option<SlowDisk>,
+    /// How a node is chosen to seal an image.
+    pub policy: PolicyName,
+    /// How much longer each image occupies a sealing thread.
+    pub simulated_work: Duration,
+    /// Who assigns sealing tasks.
+    pub coordinator: CoordinatorConfig,
+    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
+    pub store: Option<Database>,
+    /// The executables of the nodes.
+    pub programs: NodePrograms,
+    /// The round trips between nodes, and to the clients.
+    pub distance: Distance,
+    /// Nodes, client and workload, if the system is [`System::Custom`].
+    pub custom: Option<Box<Custom>>,
+}
+
+convert!(Cluster = loadgen_scenario::Cluster {
+    system, nodes, workers, driver, hosts, tls, limits, slow_disk, simulated_work, store, programs, distance, custom;
+    policy, coordinator
+});
+
+impl Released for PolicyName {
+    type Inner = Policy;
+
+    fn from_inner(inner: Policy) -> Self {
+        settings::policy(inner)
+    }
+
+    fn to_inner_with(&self, _: OperationNames) -> Policy {
+        Policy(self.name())
+    }
+}
+
+impl Released for CoordinatorConfig {
+    type Inner = Coordinator;
+
+    fn from_inner(inner: Coordinator) -> Self {
+        settings::coordinator(inner)
+    }
+
+    fn to_inner_with(&self, _: OperationNames) -> Coordinator {
+        Coordinator { strategy: self.strategy.name(), detect: self.detect, timing: self.timing() }
     }
 }

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use evaluation_run::{RunDirectory, escape};
-use loadgen_record::{Event, EventKind, FIRST_SERVICE, quantity::thousands};
+use loadgen_record::{Event, EventKind, MemberKind, quantity::thousands};
 use loadgen_scenario::{OutcomeKind, fault::Capability};
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +23,11 @@ impl Absences {
             .filter_map(|one| Some((one.fault?, (one, *heals.get(&(one.fault, one.node))?))))
             .collect();
         let mut all = Self::default();
-        for (index, (fault, heal)) in faults.iter().filter(|(_, (fault, _))| fault.node >= FIRST_SERVICE) {
+        for (index, (fault, heal)) in
+            faults.iter().filter(|(_, (fault, _))| MemberKind::of(fault.node) == MemberKind::Service)
+        {
             let is_away = run.scenario.faults.get(*index).is_some_and(|one| {
-                one.kind.is_local_outage()
+                one.kind.properties().is_local_outage
                     && one.kind.capability() != Capability::Disk
                     && one.kind.name() != "ignore"
             });

@@ -18,12 +18,13 @@ const MIN_LEAK: f64 = 100.0;
 const LINGER_S: f64 = 5.0;
 
 /// A resource of a node that grew steadily.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Growth {
     /// The node.
     pub node: u64,
     /// What grew.
     pub resource: NodeResource,
+    label: String,
     first: Point,
     last: Point,
     per_minute: f64,
@@ -42,7 +43,7 @@ impl fmt::Display for Growth {
             [self.first.1, self.last.1, self.per_minute].map(|value| amount(self.resource, value));
         let name = self.resource.name().replace('_', " ");
         let seconds = self.last.0 - self.first.0;
-        write!(f, "{name} of n{} grew steadily from {from} to {to} in {seconds:.0} s ({rate}/min)", self.node)
+        write!(f, "{name} of {} grew steadily from {from} to {to} in {seconds:.0} s ({rate}/min)", self.label)
     }
 }
 
@@ -125,7 +126,14 @@ fn find(run: &RunDirectory, node: u64, resource: NodeResource, mut series: Vec<P
     let mean_step = rise / (PARTS - 1) as f64;
     let is_steady = rise >= noise && floors.windows(2).all(|pair| pair[1] - pair[0] >= mean_step / 3.0);
     let per_minute = growth_per_minute(series).filter(|_| is_steady)?;
-    Some(Growth { node, resource, first: *series.first()?, last: *series.last()?, per_minute })
+    Some(Growth {
+        node,
+        label: run.label(node),
+        resource,
+        first: *series.first()?,
+        last: *series.last()?,
+        per_minute,
+    })
 }
 
 #[cfg(test)]

@@ -290,7 +290,7 @@ fn elections_s(run: &RunDirectory) -> Vec<f64> {
             Target::All if fault.kind.process_state() == ProcessState::Killed => {
                 (last(EventKind::Heal)?.completed_s, acknowledged_s(run).collect())
             }
-            Target::Leader if fault.kind.ends_tenure() => (
+            Target::Leader if fault.kind.properties().ends_tenure => (
                 last(EventKind::Fault)?.completed_s,
                 events(run, EventKind::Leader).map(|event| event.completed_s).collect(),
             ),

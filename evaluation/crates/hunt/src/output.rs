@@ -95,7 +95,7 @@ impl Conclusion<'_> {
             json[key] = serde_json::to_value(own)?;
             console::print(&escape::json(&format!("{json:#}\n")))?;
         } else {
-            console::print(&format!("{text}\n{own}"))?;
+            console::print(&terminal::coloured(format!("{text}\n{own}"), verdict))?;
         }
         Ok(verdict.into())
     }

@@ -195,7 +195,7 @@ impl Planner {
         let cluster = &self.known.base.cluster;
         let mut kinds = Vec::from_iter(run.plan.trials.iter().flatten().map(|fault| fault.kind.clone()));
         if run.plan.length != Some(Duration::ZERO) {
-            for mut kind in self.known.kinds.iter().filter(|kind| !kind.destroys_data()).cloned() {
+            for mut kind in self.known.kinds.iter().filter(|kind| !kind.properties().destroys_data).cloned() {
                 cluster.draw_settings(&mut kind, &mut self.rng);
                 // Only the faulty disk shows the file operations at which a store is worth crashing.
                 let any_write = FileOperation { kind: "write".to_owned(), path: "*".to_owned() };
@@ -209,7 +209,7 @@ impl Planner {
         let example = |kind: FaultKind| {
             let target = kind.own_targets(cluster.nodes).map_or(Target::node(1), Target::Members);
             Fault {
-                heal: (!kind.heals_by_itself()).then_some(Duration::from_secs(1)),
+                heal: (!kind.properties().heals_by_itself).then_some(Duration::from_secs(1)),
                 ..Fault::new(kind, target)
             }
         };

@@ -30,7 +30,7 @@ impl Family {
             Capability::Power => Self::Storage,
             Capability::Requests => Self::Duplicate,
             _ if kind.process_state() == ProcessState::Unstable => Self::Storage,
-            _ if kind.dead_connection_timeout().is_some() => Self::Silence,
+            _ if kind.properties().dead_connection_timeout.is_some() => Self::Silence,
             _ if kind.ends_process()
                 || ["drop_connections", "reset_call", "reject_call"].contains(&kind.name()) =>
             {
@@ -106,9 +106,9 @@ fn service(fault: &Fault) -> Option<String> {
 pub(crate) fn is_survivable(faults: &[Fault], inventory: &Inventory) -> bool {
     let is_power_cut = |fault: &Fault| fault.kind.capability() == Capability::Power;
     faults.iter().enumerate().all(|(index, fault)| match (&fault.kind, &faults[index + 1..]) {
-        (kind, _) if kind.destroys_data() => faults.len() == 1,
+        (kind, _) if kind.properties().destroys_data => faults.len() == 1,
         // Only the crash that follows ends it.
-        (kind, later) if fault.heal.is_none() && !kind.heals_by_itself() => {
+        (kind, later) if fault.heal.is_none() && !kind.properties().heals_by_itself => {
             later.first().is_some_and(|next| {
                 is_power_cut(next)
                     && next.target == Target::Same
@@ -117,11 +117,11 @@ pub(crate) fn is_survivable(faults: &[Fault], inventory: &Inventory) -> bool {
         }
         // A member that restarts after a failed sync reads data from the page cache that is not on its disk, and cannot
         // know. So the power fails before that restart, or never.
-        (kind, later) if kind.fails_syncs() => {
+        (kind, later) if kind.properties().fails_syncs => {
             !later.iter().any(|one| is_power_cut(one) && service(one) == service(fault))
         }
         // A graceful shutdown may wait for a request on a dead connection, as that of etcd does. Compose then kills it.
-        (kind, later) if kind.dead_connection_timeout().is_some() && !inventory.has_project() => {
+        (kind, later) if kind.properties().dead_connection_timeout.is_some() && !inventory.has_project() => {
             later.iter().all(|fault| fault.kind.process_state() != ProcessState::Stopped)
         }
         _ => true,
@@ -188,7 +188,7 @@ pub(crate) fn describe(fault: &Fault) -> String {
     }
     format!(
         "{}{} of {}{}{}{}",
-        if fault.kind.dead_connection_timeout().is_some() { "silent " } else { "" },
+        if fault.kind.properties().dead_connection_timeout.is_some() { "silent " } else { "" },
         fault.kind.name(),
         fault.target,
         point.unwrap_or_default(),

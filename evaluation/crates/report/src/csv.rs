@@ -73,7 +73,7 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
             fault.index.to_string(),
             fault.kind.clone(),
             fault.target.clone(),
-            fault.node_names().replace(", ", " "),
+            fault.stored_names().replace(", ", " "),
             number(Some(fault.asked_s)),
             number(Some(fault.injected_s)),
             number(fault.healed_s),

@@ -56,49 +56,54 @@ pub(crate) fn render(
     let title = format!("{}: {name}", assessment.judgement.verdict.name());
     let (near, others): (Vec<&Figure>, _) =
         figures.iter().partition(|figure| fault_of(figure, assessment).is_some());
+    let names = run.scenario.operation_names();
+    let has_requests = !run.scenario.runs_commands();
+    let mut load = vec![
+        ("Flows", list(&traffic::flows(run), "Flows", loadgen_record::file::FLOWS)),
+        ("Operations", html! { @if has_requests { (operations(run, assessment)) } }),
+        ("Errors", list(&tables::errors(assessment, ERRORS, names), "Errors", crate::file::ERRORS)),
+    ];
+    load.retain(|(_, content)| !content.0.is_empty());
+    // Without faults, the requests are what the run is about.
+    let first = if assessment.failovers.is_empty() { std::mem::take(&mut load) } else { Vec::new() };
     let mut sections = vec![
         ("Properties", properties(assessment)),
         (absences::TITLE, absences::html(&Absences::of(run))),
         ("Commands", executions(run)),
-        ("Failover", failovers(run, assessment, &near)),
+        (
+            if run.scenario.cluster.names_leader() { "Failover" } else { "Faults" },
+            failovers(run, assessment, &near),
+        ),
         ("Fault evidence", evidence(run)),
         ("Limits", limits(assessment)),
-        ("Slowest requests", waits(assessment, run.scenario.operation_names())),
-        (
-            "Errors",
-            list(
-                &tables::errors(assessment, ERRORS, run.scenario.operation_names()),
-                "Errors",
-                crate::file::ERRORS,
-            ),
-        ),
         ("Checks", checks(run, assessment)),
-        ("Operations", operations(run, assessment)),
-        ("Flows", list(&traffic::flows(run), "Flows", loadgen_record::file::FLOWS)),
+    ];
+    sections.extend(load);
+    sections.extend([
+        ("Slowest requests", waits(assessment, names)),
         ("HTTP timings", list(&traffic::timings(run), "HTTP timings", loadgen_record::file::TIMINGS)),
         ("Write latency by stage", stages(run)),
         ("Plots", html! { @for figure in others { (inline(figure)) } }),
         ("Events", events(run)),
         ("Environment", environment(run)),
         ("Scenario", scenario(run)),
-        ("Files", files()),
-    ];
-    let has_requests = !run.scenario.runs_commands();
-    sections.retain(|(title, content)| {
-        !content.0.is_empty() && (has_requests || !["Slowest requests", "Operations"].contains(title))
-    });
+        ("Files", files(run)),
+    ]);
+    sections.retain(|(_, content)| !content.0.is_empty());
     let body = html! {
         h1 { (name) }
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
+        @if traffic::is_unchecked(Some(run), assessment) { p { "Note: the responses were not checked." } }
         @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
         @if let Some(cause) = cause { (finding::cause(cause)) }
         (finding::finding(run, assessment, logs, repeat))
-        @if has_requests { (tiles(assessment, run.scenario.operation_names())) }
+        @if has_requests { (tiles(run, assessment)) }
         nav.contents aria-label="Contents" { ul {
-            @for (title, _) in &sections { li { a href={ "#" (anchor(title)) } { (title) } } }
+            @for (title, _) in first.iter().chain(&sections) { li { a href={ "#" (anchor(title)) } { (title) } } }
         } }
+        @for (title, content) in &first { (heading(title)) (content) }
         (explorer::render(run, assessment))
         @for (title, content) in &sections { (heading(title)) (content) }
     };
@@ -148,9 +153,7 @@ fn evidence(run: &RunDirectory) -> Markup {
 
 fn waits(assessment: &Assessment, names: OperationNames) -> Markup {
     html! {
-        @if assessment.waits.is_empty() {
-            p { "No request took " (words::time(LONG_MS)) " or longer." }
-        } @else {
+        @if !assessment.waits.is_empty() {
             p { "Latency spikes of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
             (list(&tables::waits(assessment, WAITS, names), "Slowest requests", crate::file::WAITS))
             p.quiet { "Slow requests that overlap in time share a row, which shows the cause of the slowest." }
@@ -158,7 +161,8 @@ fn waits(assessment: &Assessment, names: OperationNames) -> Markup {
     }
 }
 
-fn tiles(assessment: &Assessment, names: OperationNames) -> Markup {
+fn tiles(run: &RunDirectory, assessment: &Assessment) -> Markup {
+    let names = run.scenario.operation_names();
     let total = &assessment.total;
     let part = |n: u64| match total.offered {
         0 => "–".to_owned(),
@@ -182,6 +186,7 @@ fn tiles(assessment: &Assessment, names: OperationNames) -> Markup {
         let noise = words::insignificance(worst).map(|why| format!(", {why}")).unwrap_or_default();
         let what = match words::follows_overload(assessment, worst) {
             true => format!("downtime{operation}; {}", words::OVERLOADED),
+            false if !run.scenario.cluster.names_leader() => format!("downtime{operation}{noise}"),
             false => format!("failover downtime{operation}{noise}"),
         };
         tiles.insert(0, (words::unavailable(worst), what));
@@ -200,9 +205,7 @@ fn folded(long: bool, summary: &str, content: &Markup) -> Markup {
 
 fn limits(assessment: &Assessment) -> Markup {
     html! {
-        @if assessment.limits.is_empty() {
-            p { "The scenario sets none." }
-        } @else {
+        @if !assessment.limits.is_empty() {
             div.wide tabindex="0" role="group" aria-label="Limits" { table {
                 thead { tr {
                     th scope="col" { "limit" } th scope="col" { "measured" } th scope="col" { "result" }
@@ -236,7 +239,9 @@ fn limit_mark(limit: &LimitReport) -> Markup {
 }
 
 fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
-    let names = run.scenario.operation_names();
+    let requests = tables::requests(run, assessment);
+    let limits = |name: &str| tables::limits_on(name, run, assessment);
+    let has_limits = requests.iter().any(|(name, _)| !limits(name).is_empty());
     let statuses = &run.statuses;
     let row = |name: &str, tally: &Tally, class: &str| {
         let own = statuses.iter().filter(|count| class == "all" || count.operation == name);
@@ -250,6 +255,7 @@ fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
                     td.n { (words::latency(tally.latencies.quantile_ms(quantile))) }
                 }
                 @if !statuses.is_empty() { td { (words::statuses(own).unwrap_or_default()) } }
+                @if has_limits { td { (limits(name)) } }
             }
         }
     };
@@ -260,10 +266,11 @@ fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 @for name in ["offered", "ok", "failed", "unknown", "shed"] { th.n scope="col" { (name) } }
                 @for (name, _) in words::QUANTILES { th.n scope="col" { (name) ", ms" } }
                 @if !statuses.is_empty() { th scope="col" { "HTTP status" } }
+                @if has_limits { th scope="col" { "limits" } }
             } }
             tbody {
-                (row("all", &assessment.total, "all"))
-                @for (kind, tally) in &assessment.by_operation { (row(names.of(*kind), tally, "")) }
+                @if requests.len() != 1 { (row("all", &assessment.total, "all")) }
+                @for (name, tally) in &requests { (row(name, tally, "")) }
             }
         } }
         p.quiet {
@@ -302,6 +309,9 @@ fn stages(run: &RunDirectory) -> Markup {
 }
 
 fn events(run: &RunDirectory) -> Markup {
+    if run.events.is_empty() {
+        return html! {};
+    }
     html! {
         (folded(run.events.len() > MANY_EVENTS, &format!("All {} events", run.events.len()), &html! {
         div.wide tabindex="0" role="group" aria-label="Events" { table {
@@ -312,7 +322,7 @@ fn events(run: &RunDirectory) -> Markup {
             tbody { @for event in &run.events { tr {
                 td.n { (format!("{:.3} s", event.invoked_s)) }
                 td.n { (format!("{:.3} s", event.completed_s)) }
-                td { (run.evidence.name(event.node)) }
+                td { (run.label(event.node)) }
                 td { @match (event.event, event.term) {
                     (EventKind::Leader, Some(term)) => { "leads term " (term) }
                     (EventKind::Leader, None) => { "leads" }
@@ -337,8 +347,20 @@ fn scenario(run: &RunDirectory) -> Markup {
     }
 }
 
-fn files() -> Markup {
+/// The files that have any content in this run.
+fn files(run: &RunDirectory) -> Markup {
+    use loadgen_record::file;
+    let has_content = |name| match name {
+        crate::file::FAILOVER | file::EVIDENCE => !run.scenario.faults.is_empty(),
+        crate::file::ANOMALIES => run.scenario.checks_history(),
+        file::EVENTS => !run.events.is_empty(),
+        file::NODES => !run.nodes.is_empty(),
+        file::STAGES => !run.stages.is_empty(),
+        file::READBACK => run.scenario.system().keeps_directory,
+        "nodes/" => !run.scenario.cluster.is_running(),
+        _ => true,
+    };
     html! {
-        dl { @for (name, what) in crate::files() { dt { code { (name) } } dd { (what) } } }
+        dl { @for (name, what) in crate::files().filter(|(name, _)| has_content(*name)) { dt { code { (name) } } dd { (what) } } }
     }
 }

@@ -70,28 +70,34 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
             let count = assessment.failovers.len();
             let _ = writeln!(out, "<details><summary>Each of the {count} faults</summary>\n");
         }
-        let columns = ["fault", "at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
+        let has_leader = run.scenario.cluster.names_leader();
+        let mut columns =
+            vec!["fault", "at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
+        if !has_leader {
+            columns.remove(2);
+        }
         table(&mut out, &columns, 1);
         for fault in &assessment.failovers {
-            row(
-                &mut out,
-                &[
-                    plain(&words::fault_name(fault)),
-                    format!("{:.3} s", fault.injected_s),
-                    words::elect(fault),
-                    format!(
-                        "{} ({})",
-                        words::with_name(&fault.unavailable, run.scenario.operation_names()),
-                        words::noise(&fault.unavailable)
-                    ),
-                    fault.healing.as_ref().map_or_else(
-                        || "–".to_owned(),
-                        |stretch| words::or_noise(stretch, run.scenario.operation_names()),
-                    ),
-                    words::recover(fault),
-                    thousands(fault.lost_work),
-                ],
-            );
+            let mut cells = vec![
+                plain(&words::fault_name(fault)),
+                format!("{:.3} s", fault.injected_s),
+                words::elect(fault),
+                format!(
+                    "{} ({})",
+                    words::with_name(&fault.unavailable, run.scenario.operation_names()),
+                    words::noise(&fault.unavailable)
+                ),
+                fault.healing.as_ref().map_or_else(
+                    || "–".to_owned(),
+                    |stretch| words::or_noise(stretch, run.scenario.operation_names()),
+                ),
+                words::recover(fault),
+                thousands(fault.lost_work),
+            ];
+            if !has_leader {
+                cells.remove(2);
+            }
+            row(&mut out, &cells);
         }
         out.push('\n');
         if many {
@@ -152,9 +158,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         1,
     );
     let all = std::iter::once(("all", &assessment.total));
-    let each =
-        assessment.by_operation.iter().map(|(kind, tally)| (run.scenario.operation_name(*kind), tally));
-    for (name, tally) in all.chain(each) {
+    for (name, tally) in all.chain(tables::requests(run, assessment)) {
         let quantile = |q| words::latency(tally.latencies.quantile_ms(q));
         row(
             &mut out,
@@ -188,7 +192,9 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         row(&mut out, &[name.to_owned(), plain(&value)]);
     }
     out.push('\n');
-    nodes(&mut out, run);
+    if !run.scenario.cluster.is_running() {
+        nodes(&mut out, run);
+    }
     out
 }
 
@@ -222,7 +228,7 @@ fn nodes(out: &mut String, run: &RunDirectory) {
             LogCell::Missing { path, why } => format!("{}, {}", plain(&path), plain(&why)),
         };
         let cells = [
-            format!("n{}", node.id),
+            plain(&run.label(node.id)),
             plain(&node.client_address),
             plain(words::or_dash(node.peer_address.as_deref())),
             plain(words::or_dash(node.container.as_deref())),

@@ -4,13 +4,16 @@ use std::cmp::Reverse;
 
 use std::collections::BTreeMap;
 
-use evaluation_analysis::{assessment::Assessment, waits::Wait};
+use evaluation_analysis::{
+    assessment::{Assessment, Tally},
+    waits::Wait,
+};
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::quantity::thousands;
-use loadgen_scenario::{OperationId, custom::OperationNames};
+use loadgen_scenario::{Limit, OperationId, custom::OperationNames};
 use maud::{Markup, html};
 
-use crate::words::time;
+use crate::words::{holds, time};
 
 /// A table with a header.
 pub struct Table {
@@ -108,4 +111,27 @@ pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
     kinds.sort_by_key(|kind| Reverse(assessment.by_operation[kind].offered));
     kinds.truncate(20);
     kinds
+}
+
+/// The name and the figures of each kind of request, in the scenario's order.
+pub(crate) fn requests<'a>(run: &RunDirectory, assessment: &'a Assessment) -> Vec<(&'static str, &'a Tally)> {
+    let order = run.scenario.operations_in_order();
+    let mut all = Vec::from_iter(&assessment.by_operation);
+    all.sort_by_cached_key(|(kind, _)| order.iter().position(|other| other == *kind));
+    all.into_iter().map(|(kind, tally)| (run.scenario.operation_name(*kind), tally)).collect()
+}
+
+/// The limits on the request or flow of this name, with their results: `p99 < 200ms: met`.
+pub(crate) fn limits_on(name: &str, run: &RunDirectory, assessment: &Assessment) -> String {
+    let is_own =
+        |limit: &&Limit| limit.operation.is_some_and(|kind| run.scenario.operation_name(kind) == name);
+    let results = run.scenario.pass.limits.iter().filter(is_own).filter_map(|limit| {
+        let report = assessment.limits.iter().find(|report| report.text == limit.text)?;
+        Some(format!(
+            "{}: {}",
+            limit.text.strip_prefix(&format!("{name}.")).unwrap_or(&limit.text),
+            holds(report).1
+        ))
+    });
+    evaluation_run::escape::line(&Vec::from_iter(results).join("; "))
 }

@@ -4,16 +4,19 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::{
+    io::{IsTerminal as _, stdout},
+    path::Path,
+};
 
 use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
 use evaluation_run::{RunDirectory, escape::line};
 
-use crate::{finding, words};
+use crate::{finding, traffic, words};
 
 /// The width of the summary, columns.
 const WIDTH: usize = 100;
-/// How many lines the rows of a brief summary may take. With the others, that makes 24.
+/// How many lines the rows of a brief summary may take. With the first and last lines, that makes 24.
 const HEIGHT: usize = 19;
 /// The column at which the text after a label starts.
 const MARGIN: usize = 13;
@@ -64,7 +67,24 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
         out +=
             &format!("  repeat     {}\n", line(&finding::command(run, "run", &scenario.to_string_lossy())));
     }
+    let table = run.map(|run| traffic::table(run, assessment, detail == Detail::Brief)).unwrap_or_default();
+    if !table.is_empty() {
+        out += &format!("\n  {}\n", table.join("\n  "));
+    }
     out + &format!("\nreport: {}\n", line(&html.display().to_string()))
+}
+
+/// Gives the first line the colour of the verdict, if standard output is a terminal that wants colour.
+pub fn coloured(text: String, verdict: Verdict) -> String {
+    let variable = |name| std::env::var_os(name).unwrap_or_default();
+    let is_wanted = stdout().is_terminal() && variable("NO_COLOR").is_empty() && variable("TERM") != "dumb";
+    let Some((first, rest)) = text.split_once('\n').filter(|_| is_wanted) else { return text };
+    let colour = match verdict {
+        Verdict::Fail => 31,
+        Verdict::Pass => 32,
+        Verdict::Inconclusive => 33,
+    };
+    format!("\x1b[1;{colour}m{first}\x1b[0m\n{rest}")
 }
 
 /// Labelled rows like those of a run's summary.

@@ -1,15 +1,17 @@
 //! Flows, and the phases and bytes of HTTP requests, for every format.
 
-use evaluation_analysis::assessment::Tally;
+use evaluation_analysis::assessment::{Assessment, Tally};
 use evaluation_run::RunDirectory;
+use loadgen_console::aligned;
 use loadgen_record::{
+    properties::Source,
     quantity::{bytes, counted, thousands, time},
     traffic::{Timing, is_cut_off},
 };
 use loadgen_scenario::{OutcomeKind, custom::Driving};
 use serde::Serialize;
 
-use crate::tables::Table;
+use crate::tables::{self, Table};
 
 /// The figures of a flow, warm-up included. Its latency is that of its steps together, without think time.
 #[derive(Serialize)]
@@ -75,21 +77,48 @@ impl FlowFigures {
     }
 
     fn latencies(&self) -> [String; 5] {
-        [self.p50_ms, self.p99_ms, self.max_ms, self.duration_p50_ms, self.duration_p99_ms]
-            .map(|ms| ms.map_or_else(|| "–".to_owned(), time))
+        [self.p50_ms, self.p99_ms, self.max_ms, self.duration_p50_ms, self.duration_p99_ms].map(time_or_dash)
     }
+}
 
-    pub(crate) fn line(&self) -> String {
-        let [p50, p99, max, whole_p50, whole_p99] = self.latencies();
-        let cut_off =
-            if self.cut_off > 0 { format!(", {} cut off", thousands(self.cut_off)) } else { String::new() };
-        format!(
-            "{} ({} of {} ok{cut_off}): p50 {p50}, p99 {p99}, max {max}; duration p50 {whole_p50}, p99 {whole_p99}",
-            self.name,
-            thousands(self.ok),
-            thousands(self.started + self.shed)
-        )
+/// The user's own flows and requests as an aligned table. A brief one has the busiest requests.
+pub(crate) fn table(run: &RunDirectory, assessment: &Assessment, is_brief: bool) -> Vec<String> {
+    let (scenario, flows, busiest) = (&run.scenario, FlowFigures::all(run), tables::busiest(assessment));
+    let mut rows =
+        vec![["", "ok", "not ok", "cut off", "p50", "p99", "max", "duration", "limits"].map(str::to_owned)];
+    let mut left_out = 0;
+    for kind in scenario.operations_in_order().into_iter().filter(|kind| kind.own_index().is_some()) {
+        let name = scenario.operation_name(kind);
+        let limits = tables::limits_on(name, run, assessment);
+        if let Some(flow) = flows.iter().find(|flow| flow.name == name) {
+            let ([ok, not_ok], [p50, p99, max, duration, _]) =
+                ([flow.ok, flow.failed + flow.shed].map(thousands), flow.latencies());
+            let cut_off = if flow.cut_off > 0 { thousands(flow.cut_off) } else { String::new() };
+            rows.push([name.to_owned(), ok, not_ok, cut_off, p50, p99, max, duration, limits]);
+        } else if let Some(tally) = assessment.by_operation.get(&kind) {
+            if is_brief && limits.is_empty() && !busiest.contains(&kind) {
+                left_out += 1;
+                continue;
+            }
+            let is_step = scenario
+                .load
+                .flows
+                .iter()
+                .any(|(id, flow)| scenario.load.sends(*id) && flow.steps.contains(&kind));
+            let name = if is_step { format!("  {name}") } else { name.to_owned() };
+            let [ok, not_ok] = [tally.ok, tally.offered - tally.ok].map(thousands);
+            let [p50, p99, max] = [0.5, 0.99, 1.0].map(|q| time_or_dash(tally.latencies.quantile_ms(q)));
+            rows.push([name, ok, not_ok, String::new(), p50, p99, max, String::new(), limits]);
+        }
     }
+    // The totals say all about a single request.
+    let mut lines = if rows.len() > 2 { aligned(&rows) } else { Vec::new() };
+    lines.extend((left_out > 0).then(|| format!("and {left_out} more in the report")));
+    lines
+}
+
+fn time_or_dash(ms: Option<f64>) -> String {
+    ms.map_or_else(|| "–".to_owned(), time)
 }
 
 pub(crate) fn flows(run: &RunDirectory) -> Table {
@@ -124,7 +153,11 @@ pub(crate) fn timings(run: &RunDirectory) -> Table {
         "connections",
         "repeats",
     ];
-    Table::of(columns, &run.traffic.timings, usize::MAX, |one| {
+    let (order, mut timings) = (run.scenario.operations_in_order(), Vec::from_iter(&run.traffic.timings));
+    timings.sort_by_cached_key(|one| {
+        order.iter().position(|kind| run.scenario.operation_name(*kind) == one.operation)
+    });
+    Table::of(columns, &timings, usize::MAX, |one| {
         let mut cells = vec![one.operation.clone()];
         cells.extend(one.means_ms().map(time));
         cells.extend([one.sent_bytes, one.received_bytes].map(bytes));
@@ -157,8 +190,15 @@ pub(crate) fn totals(run: &RunDirectory) -> Vec<String> {
     lines
 }
 
+/// Whether no check, rule or expectation has looked at the responses.
+pub(crate) fn is_unchecked(run: Option<&RunDirectory>, assessment: &Assessment) -> bool {
+    assessment.checks.is_empty()
+        && assessment.properties.iter().all(|one| one.source == Source::Log)
+        && !run.is_some_and(has_expectations)
+}
+
 /// Whether a request says what its response must be like.
-pub(crate) fn has_expectations(run: &RunDirectory) -> bool {
+fn has_expectations(run: &RunDirectory) -> bool {
     let driving = run.scenario.cluster.custom.as_ref().map(|custom| &custom.client.driving);
     let Some(Driving::Http(requests)) = driving else { return false };
     requests.values().any(|request| request.expect != Default::default())

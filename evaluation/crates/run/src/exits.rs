@@ -6,7 +6,7 @@ use std::{
 };
 
 use loadgen_record::{EventKind, MAX_NODES, interruption::Cause, problems::Symptom};
-use loadgen_scenario::custom::Secrets;
+use loadgen_scenario::{custom::Secrets, fault::FaultKind};
 
 use crate::{
     LogLine, RunDirectory,
@@ -25,8 +25,6 @@ const AT_ONCE_S: f64 = 1.0;
 const SHUTDOWN_S: f64 = 10.0;
 /// How many lines are quoted on each side of the cause.
 const CONTEXT: usize = 12;
-/// The faults after which a member is a new process.
-const ENDING_FAULTS: [&str; 6] = ["kill", "stop", "restart", "power_cut", "replace", "upgrade"];
 
 /// What a member logged when it exited.
 #[derive(Debug, Clone, PartialEq)]
@@ -78,7 +76,8 @@ fn last_lines(folder: &Path, run: &RunDirectory, id: u64, noticed_s: f64) -> Opt
         lines.push_back(LogLine { text: line.text.chars().take(MAX_LETTERS).collect(), ..line });
     }
     let last_s = lines.back()?.at_s;
-    let ends = events(EventKind::Fault).filter(|fault| ENDING_FAULTS.contains(&fault.detail.as_str()));
+    let ends = events(EventKind::Fault)
+        .filter(|fault| FaultKind::named(&fault.detail).is_some_and(|kind| kind.ends_process()));
     let ends = ends.map(|fault| fault.completed_s).filter(|at_s| *at_s < last_s.min(noticed_s));
     let from_s = ends.fold(last_s - SHUTDOWN_S, f64::max);
     let secrets = run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();

@@ -294,6 +294,10 @@ impl RunDirectory {
             problems.iter_mut().for_each(legacy::upgrade);
         }
         let storage = if let Keep::Operations(storage) = keep { storage } else { &Storage::Memory };
+        let mut evidence = Evidence::read(path)?;
+        if !legacy::has_only_node_numbers(&manifest) {
+            evidence.labels = scenario.cluster.node_labels();
+        }
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -303,11 +307,11 @@ impl RunDirectory {
             stages,
             machine,
             has_earlier_rules,
-            evidence: Evidence::read(path)?,
+            evidence,
             kept: kept(path),
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
-            traffic: Traffic::read(path)?,
+            traffic: traffic::read(path)?,
             flows: traffic::read_flows(&path.join(file::FLOWS), &scenario, storage)?.into(),
             flow_durations: traffic::read_flows(&path.join(file::FLOW_DURATIONS), &scenario, storage)?.into(),
             properties: Properties::read(path)?,
@@ -417,7 +421,12 @@ impl RunDirectory {
         self.scenario.cluster.service_of(id).map_or_else(|| self.member_name(id), str::to_owned)
     }
 
-    /// `n1`, or the name of a service.
+    /// What sentences, tables and plots call a member.
+    pub fn label(&self, id: u64) -> String {
+        self.evidence.labels.get(&id).cloned().unwrap_or_else(|| self.member_name(id))
+    }
+
+    /// What stored fields call it: `n1`, or the name of a service that is no node.
     pub fn member_name(&self, id: u64) -> String {
         let mut own = self.recorded_interruptions.iter().filter(|one| one.member == Some(id));
         own.find_map(|one| one.service.clone()).unwrap_or_else(|| self.evidence.name(id))

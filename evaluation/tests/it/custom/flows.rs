@@ -45,6 +45,15 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
     assert_eq!(run.values("limits.holds"), [true, false]);
     assert_eq!(files_with(&run.folder, "hush"), [""; 0]);
 
+    let mut report = std::process::Command::new(env!("CARGO_BIN_EXE_evaluation"));
+    let text = String::from_utf8(report.arg("report").arg(&run.folder).output().unwrap().stdout).unwrap();
+    let table = Vec::from_iter(text.split("\n\n").nth(2).unwrap().lines());
+    let names = Vec::from_iter(table.iter().skip(1).filter_map(|line| line.split_whitespace().next()));
+    assert_eq!(names, ["visit", "page", "item", "away", "broken", "wrong"], "{text}");
+    assert_eq!(table[1].find("failed == 0: met"), Some(table[0].find("limits").unwrap()), "{text}");
+    let page = fs::read_to_string(run.folder.join("report.html")).unwrap();
+    assert!(page.split("<h2").nth(1).unwrap().contains("Flows") && !page.contains("Failover"));
+
     let seen = server.take();
     let at = |path: &'static str| seen.iter().filter(move |one| one.uri().path() == path);
     assert_eq!(at("/enter").filter(|one| one.body() == "password=hush+%26").count(), 100);

@@ -4,9 +4,9 @@ use std::{collections::HashMap, fmt, io, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use veil_crypto::identity::Fingerprint;
+use veil_env::network::tls::{AuthorityCertificate, Certificate, Tls, TlsError, Trust};
 use veil_env::network::{BoxedStream, Listener, Network, address::NoAddress, loopback::Loopback};
-use veil_wire::tls::{AuthorityCertificate, Certificate, Tls, TlsError, Trust};
+use veil_types::certificate::Fingerprint;
 
 /// How nodes are verified. Load generators get the same value, which contains no secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

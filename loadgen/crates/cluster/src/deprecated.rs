@@ -2,9 +2,9 @@
 
 use std::{collections::HashMap, future::ready, sync::Arc};
 
+use veil_env::network::tls::TlsError;
 use veil_env::network::{Network, Tcp};
 use veil_types::NodeId;
-use veil_wire::tls::TlsError;
 
 use crate::{
     Cluster, DriverError, DriverFuture,

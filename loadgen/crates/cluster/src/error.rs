@@ -8,10 +8,10 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use veil_env::network::tls::TlsError;
 use veil_types::NodeId;
-use veil_wire::tls::TlsError;
 
-use crate::{FIRST_PEER, process_name};
+use crate::{MemberKind, process_name};
 
 /// An action of a driver. It completes when the effect has occurred.
 pub type DriverFuture<'a, T = ()> = BoxFuture<'a, Result<T, DriverError>>;
@@ -137,7 +137,7 @@ impl From<LocalError> for DriverError {
 }
 
 fn who(process: NodeId) -> String {
-    let kind = if process < FIRST_PEER { "node" } else { "peer" };
+    let kind = if MemberKind::of(process) == MemberKind::Node { "node" } else { "peer" };
     format!("{kind} {}", process_name(process))
 }
 

@@ -23,6 +23,7 @@ pub mod operator;
 #[doc(hidden)]
 pub mod options;
 pub mod pool;
+pub mod requests;
 pub mod retention;
 pub mod sdk;
 #[doc(hidden)]
@@ -36,8 +37,8 @@ pub use driver::{
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{
-    Driver, FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Host, LinkNeeds, NodeLimits, NodePrograms,
-    ProgramStage, SlowDisk, StartOptions, process_name,
+    Driver, FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Host, LinkNeeds, MemberKind, NodeLimits, NodePrograms,
+    ProgramStage, SlowDisk, process_name,
 };
 
 pub use launch::{FirstRun, Program, Server};

@@ -7,8 +7,6 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use veil_config::{CoordinatorConfig, ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig};
-use veil_types::{Member, NodeId};
 
 /// How nodes are started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -61,43 +59,6 @@ pub enum LinkNeeds {
     Breaks,
 }
 
-/// The cluster to start.
-#[derive(Debug, Clone)]
-pub struct StartOptions {
-    /// The number of nodes.
-    pub nodes: u32,
-    /// How many of them found the cluster, starting with the first. The others start empty, and wait until they are
-    /// added.
-    pub founders: u32,
-    /// The folder in which the folders of the nodes are created.
-    pub folder: PathBuf,
-    /// The executable; it must understand `node --config FILE` as this one does.
-    pub program: PathBuf,
-    /// The timing and storage settings of Raft.
-    pub raft: RaftConfig,
-    /// The sealing threads of each node.
-    pub sealing: SealingConfig,
-    /// What faults will do to links.
-    pub links: LinkNeeds,
-    /// Whether links use TLS instead of plain TCP. Containers need TLS, because they are not on loopback.
-    pub tls: bool,
-    /// Decides jitter, loss and resets of the link proxy.
-    pub seed: u64,
-    /// About how many operations the load will have; 0 if that is unknown. Simulated nodes space their snapshots by it.
-    pub operations: u64,
-    /// The resource limits of each node. They do not apply to processes.
-    pub limits: NodeLimits,
-    /// A node whose disk is slow, if one is.
-    pub slow_disk: Option<SlowDisk>,
-    /// Who assigns sealing tasks.
-    pub coordinator: CoordinatorConfig,
-    /// The database server on which the nodes keep their log: see [`NodeConfig::store`](veil_config::NodeConfig::store). Only
-    /// nodes that are processes can use one.
-    pub store: Option<String>,
-    /// Keep the nodes' data folders, which may be large, and the cluster's keys. Configurations and logs are always kept.
-    pub keep_data: bool,
-}
-
 /// The executables of nodes: `veil`, `loadgen` or `evaluation` of any release. `None` stands for that of the run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodePrograms {
@@ -131,27 +92,6 @@ impl NodePrograms {
     pub fn named(&self) -> impl Iterator<Item = (&'static str, &Path)> {
         let both = [("program", &self.initial), ("upgrade_to", &self.upgraded)];
         both.into_iter().filter_map(|(key, program)| Some((key, program.as_deref()?)))
-    }
-}
-
-/// The members in a node's configuration: a founder gets all founders, a node that joins later gets none.
-pub fn founding(members: &[Member], founders: u32, node: NodeId) -> Vec<Member> {
-    let is_founder = |id: NodeId| id <= NodeId::from(founders);
-    members.iter().filter(|member| is_founder(node) && is_founder(member.id)).cloned().collect()
-}
-
-/// The settings that make a node worse than the others.
-pub fn experiment(slow_disk: Option<SlowDisk>, node: NodeId) -> ExperimentConfig {
-    let slow = slow_disk.filter(|slow| NodeId::from(slow.node) == node);
-    ExperimentConfig { sync_delay: slow.map_or(Duration::ZERO, |slow| slow.sync) }
-}
-
-/// Removes the limits on registrations, because all simulated users come from a few addresses.
-pub fn everybody_may_register() -> LimitsConfig {
-    LimitsConfig {
-        registrations_per_minute: 0,
-        registrations_per_minute_per_address: 0,
-        ..LimitsConfig::default()
     }
 }
 
@@ -194,12 +134,37 @@ pub const FIRST_DATABASE: u64 = 2001;
 /// The number of the first Compose container that is not a node.
 pub const FIRST_SERVICE: u64 = 3001;
 
+/// What a number stands for in recordings, and in the released traits of drivers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MemberKind {
+    /// A node of the system.
+    Node,
+    /// A process with the peers of simulated users.
+    Peer,
+    /// A server of the database with the log.
+    Database,
+    /// A Compose container that is not a node.
+    Service,
+}
+
+impl MemberKind {
+    /// That of the member with this number.
+    pub fn of(number: u64) -> Self {
+        match number {
+            FIRST_SERVICE.. => Self::Service,
+            FIRST_DATABASE.. => Self::Database,
+            FIRST_PEER.. => Self::Peer,
+            _ => Self::Node,
+        }
+    }
+}
+
 /// The name of a process, by its number: `n1` is a node, `p1` a peer process, `d1` a server of the database.
 pub fn process_name(number: u64) -> String {
-    match number {
-        FIRST_SERVICE.. => format!("s{}", number - FIRST_SERVICE + 1),
-        FIRST_DATABASE.. => format!("d{}", number - FIRST_DATABASE + 1),
-        FIRST_PEER.. => format!("p{}", number - FIRST_PEER + 1),
-        _ => format!("n{number}"),
+    match MemberKind::of(number) {
+        MemberKind::Node => format!("n{number}"),
+        MemberKind::Peer => format!("p{}", number - FIRST_PEER + 1),
+        MemberKind::Database => format!("d{}", number - FIRST_DATABASE + 1),
+        MemberKind::Service => format!("s{}", number - FIRST_SERVICE + 1),
     }
 }

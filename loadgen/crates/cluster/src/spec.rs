@@ -10,8 +10,8 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use veil_config::Route;
 use veil_env::network::Network;
+use veil_types::settings::Route;
 use veil_types::{Member, NodeId};
 
 use crate::{
@@ -157,12 +157,6 @@ impl DriverOptions {
             skips_unfit_members: false,
             retention,
         }
-    }
-
-    /// The part of a Veil cluster's settings that concerns its driver.
-    pub fn of(options: &crate::StartOptions) -> Self {
-        let crate::StartOptions { folder, program, links, seed, limits, keep_data, .. } = options.clone();
-        Self { limits, ..Self::new(folder, program, links, seed, Retention::keep_if(keep_data)) }
     }
 }
 

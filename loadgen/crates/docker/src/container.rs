@@ -21,7 +21,7 @@ use bollard::{
 };
 use futures_util::StreamExt as _;
 use loadgen_cluster::{
-    Crash, DriverError, FIRST_SERVICE, Usage,
+    Crash, DriverError, MemberKind, Usage,
     error::{Explanation, LocalError, at_path},
     evidence::Observation,
     spec::Incarnation,
@@ -287,7 +287,7 @@ impl Container {
 
     /// Whether it is a job that has done its work.
     pub(crate) fn has_completed(&self, state: &ContainerState) -> bool {
-        self.id >= FIRST_SERVICE
+        MemberKind::of(self.id) == MemberKind::Service
             && state.running != Some(true)
             && has_exited(state)
             && state.exit_code == Some(0)
@@ -296,7 +296,10 @@ impl Container {
     /// Whether it has completed by itself, and for good.
     pub(crate) async fn is_finished_job(&self) -> Result<bool, DriverError> {
         let repeats = self.policy.lock().as_ref().is_some_and(Policy::repeats);
-        if self.id < FIRST_SERVICE || repeats || self.is_interrupted.load(Ordering::SeqCst) {
+        if MemberKind::of(self.id) != MemberKind::Service
+            || repeats
+            || self.is_interrupted.load(Ordering::SeqCst)
+        {
             return Ok(false);
         }
         Ok(self.engine.state(&self.name).await?.is_some_and(|state| self.has_completed(&state)))

@@ -5,7 +5,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use bollard::models::ContainerStateStatusEnum;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    DiskControl, DriverError, DriverFuture, FIRST_SERVICE, LinkControl, NodeControl, ProgramControl,
+    DiskControl, DriverError, DriverFuture, LinkControl, MemberKind, NodeControl, ProgramControl,
     ProgramStage,
     error::LocalError,
     evidence::Observation,
@@ -53,7 +53,7 @@ impl ContainerCluster {
 
     /// Waits until a node is ready, or another service is healthy.
     pub(crate) async fn wait_until_started(&self, container: &Container) -> Result<(), DriverError> {
-        if container.id < FIRST_SERVICE {
+        if MemberKind::of(container.id) != MemberKind::Service {
             self.wait_until_ready(container).await?;
         } else {
             self.wait_until_healthy(container).await?;
@@ -201,7 +201,7 @@ impl NodeControl for ContainerCluster {
     fn stop(&self, id: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
             let container = self.container(id)?;
-            let is_node = id < FIRST_SERVICE;
+            let is_node = MemberKind::of(id) != MemberKind::Service;
             let NodeSpec { stop_signal, stop_timeout, .. } =
                 self.spec(if is_node { container } else { &self.nodes()[0] })?;
             let mut signal = format!("SIG{stop_signal}");

@@ -35,16 +35,18 @@ mod settle;
 mod start;
 mod storage;
 mod supervision;
-mod veil;
 mod watchdog;
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::DriverError;
 
 pub use self::compose::{DEFAULT_FILES, ServiceOutline, survey};
-pub use self::veil::DockerCluster;
-#[doc(hidden)]
 pub use self::{cluster::ContainerCluster, network::agent::can_filter, start::Origin, watchdog::watch};
 
 /// What an entry point returns. With a plain `async fn`, the caller's crate would compile the engine's API again.
 type Boxed<'a, T> = BoxFuture<'a, Result<T, DriverError>>;
+
+/// Checks whether a container engine answers.
+pub fn ping() -> Boxed<'static, ()> {
+    Box::pin(async { engine::Engine::connect().await.map(drop) })
+}

@@ -3,7 +3,7 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use futures_util::future::try_join_all;
-use loadgen_cluster::{DriverError, FIRST_SERVICE};
+use loadgen_cluster::{DriverError, MemberKind};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -21,7 +21,7 @@ impl ContainerCluster {
         let Some(project) = &self.resources.project else { return Ok(()) };
         let mut waiting = Vec::new();
         for (index, container) in self.resources.containers.iter().enumerate() {
-            let is_job = container.id >= FIRST_SERVICE && project.looks_like_job(index);
+            let is_job = MemberKind::of(container.id) == MemberKind::Service && project.looks_like_job(index);
             waiting.push(self.settle_service(container, is_job));
         }
         try_join_all(waiting).await.map(drop)

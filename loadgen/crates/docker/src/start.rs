@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::future::{join_all, try_join_all};
 use loadgen_cluster::{
-    Containers, DriverError, FIRST_SERVICE, NodeControl as _,
+    Containers, DriverError, FIRST_SERVICE, MemberKind, NodeControl as _,
     compose::ComposeOptions,
     spec::{Blueprint, DriverOptions, Layout, Placement, Runtime},
 };
@@ -337,7 +337,8 @@ async fn from_compose(
         let container = Arc::new(Container::new(id, engine, found.container.clone(), folder)?);
         resources.containers.push(container.clone());
         let mode = container.inspect().await?.host_config.and_then(|config| config.network_mode);
-        let is_sidecar = id >= FIRST_SERVICE && mode.is_some_and(|mode| mode.starts_with("container:"));
+        let is_sidecar = MemberKind::of(id) == MemberKind::Service
+            && mode.is_some_and(|mode| mode.starts_with("container:"));
         let addresses = if is_sidecar { Vec::new() } else { found.addresses.clone() };
         topology.endpoints.push(Endpoint { container, addresses });
     }

@@ -60,6 +60,6 @@ pub trait Fabric: Send + Sync {
 }
 
 /// How the link proxy drops connections.
-pub(crate) fn ending(is_reset: bool) -> Ending {
+pub fn ending(is_reset: bool) -> Ending {
     if is_reset { Ending::Reset } else { Ending::Silent(loadgen_sandbox::network::mute) }
 }

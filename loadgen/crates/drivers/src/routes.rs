@@ -12,7 +12,7 @@ use std::{
 use loadgen_cluster::{
     DriverError, DriverFuture,
     error::{LocalError, at_path},
-    link::{DirectedLink, Lane, Links, OUTSIDE, Proxy, Shape, lead},
+    link::{DirectedLink, Lane, Links, OUTSIDE, Proxy, lead},
     spec::{Blueprint, Placement},
 };
 use rand::SeedableRng;
@@ -21,11 +21,9 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, duplex, split},
     time::{Instant, timeout},
 };
-use veil_config::Route;
-use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
 use veil_env::network::{Network, Tcp};
+use veil_types::settings::Route;
 use veil_types::{Member, NodeId};
-use veil_wire::{connection::Connection, frame::Link};
 
 use crate::fabric::Fabric;
 
@@ -146,15 +144,12 @@ impl Routes {
         &self.links
     }
 
-    /// How long it takes to connect from one node to another, until that node says hello; `None` if it fails. The
-    /// connection takes the same link as those of the node `from`.
-    pub async fn comes_through(&self, network: &dyn Network, from: NodeId, to: NodeId) -> Option<Duration> {
-        let address = self.cluster_ports.get(&(from, to))?;
-        says_hello(network, &address.to_string(), &self.links.shape((from, to))).await
+    /// Where probes reach the cluster port at the end of a link.
+    pub fn cluster_port(&self, link: DirectedLink) -> Option<SocketAddr> {
+        self.cluster_ports.get(&link).copied()
     }
 }
 
-#[doc(hidden)]
 impl Fabric for Routes {
     fn name(&self) -> &'static str {
         PROXIED
@@ -169,7 +164,7 @@ impl Fabric for Routes {
         link: DirectedLink,
         system: &'a dyn Blueprint,
     ) -> DriverFuture<'a, Option<Duration>> {
-        let address = self.cluster_ports.get(&link).copied();
+        let address = self.cluster_port(link);
         Box::pin(async move { Ok(probe(&self.links, link, system, Arc::new(Tcp::default()), address).await) })
     }
 }
@@ -206,15 +201,6 @@ async fn echo(links: &Links, link: DirectedLink) -> Option<Duration> {
         _ = lead(split(near), split(far), there, back, &mut rng) => None,
         echoed = echoed => matches!(echoed, Ok(Ok(_))).then(|| began.elapsed()),
     }
-}
-
-/// How long the node at this cluster address takes to say hello over `network`, along a link of this shape; `None` if
-/// it does not.
-pub async fn says_hello(network: &dyn Network, address: &str, link: &Shape) -> Option<Duration> {
-    let began = Instant::now();
-    let limit = PROBE_TIMEOUT + link.opening_delay();
-    let opened = Connection::<ClusterRequest, ClusterAnswer>::open(network, address, Link::Cluster, limit);
-    opened.await.is_ok().then(|| began.elapsed())
 }
 
 /// The socket address that this text stands for.

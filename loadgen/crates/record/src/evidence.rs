@@ -97,6 +97,8 @@ pub struct Evidence {
     /// Sorted by fault and node.
     rows: Vec<EvidenceRow>,
     names: BTreeMap<u64, String>,
+    /// The names that sentences have in place of `n1`.
+    pub labels: BTreeMap<u64, String>,
 }
 
 impl Evidence {
@@ -110,7 +112,11 @@ impl Evidence {
             size <= EvidenceRow::MAX_BYTES
         });
         rows.sort_by_key(|row| (row.fault, row.node));
-        Self { names: rows.iter().map(|row| (row.node, row.name.clone())).collect(), rows }
+        Self {
+            names: rows.iter().map(|row| (row.node, row.name.clone())).collect(),
+            rows,
+            labels: BTreeMap::new(),
+        }
     }
 
     /// Reads the evidence in a run directory, if there is any.
@@ -146,23 +152,41 @@ impl Evidence {
         self.names.get(&node).cloned().unwrap_or_else(|| process_name(node))
     }
 
+    /// `kill of n1, n2`, from the rows of one fault.
+    fn title(&self, rows: &[EvidenceRow]) -> String {
+        let names: BTreeSet<&str> =
+            rows.iter().map(|row| self.labels.get(&row.node).unwrap_or(&row.name).as_str()).collect();
+        format!("{} of {}", rows[0].kind, Vec::from_iter(names).join(", "))
+    }
+
+    fn doubt(&self, rows: &[EvidenceRow]) -> Option<String> {
+        let mut nodes = rows.chunk_by(|a, b| a.node == b.node);
+        let has_effect = nodes.any(|rows| rows.iter().all(|row| row.what != finding::NO_EFFECT));
+        let mut doubts = DOUBTS.iter().filter(|(what, _)| !(has_effect && *what == finding::NO_EFFECT));
+        doubts.find_map(|(what, words)| {
+            let row = rows.iter().find(|row| row.what == *what)?;
+            let why = row.subject.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+            Some(format!("fault {} ({}) {words}{why}", row.fault, self.title(rows)))
+        })
+    }
+
     fn by_fault(&self) -> impl Iterator<Item = &[EvidenceRow]> {
         self.rows.chunk_by(|a, b| a.fault == b.fault)
     }
 
     /// Why the run cannot pass: a reason, with the remedy, for each fault that did not take effect.
     pub fn doubts(&self) -> Vec<String> {
-        self.by_fault().filter_map(doubt).collect()
+        self.by_fault().filter_map(|rows| self.doubt(rows)).collect()
     }
 
     /// The rows of each such fault, with that reason.
     pub fn doubtful(&self) -> impl Iterator<Item = (&[EvidenceRow], String)> {
-        self.by_fault().filter_map(|rows| Some((rows, doubt(rows)?)))
+        self.by_fault().filter_map(|rows| Some((rows, self.doubt(rows)?)))
     }
 
     /// Each fault with its effects, in words: `kill of n2` and `1 process killed`.
     pub fn descriptions(&self) -> impl Iterator<Item = (usize, String, String)> {
-        self.by_fault().map(|rows| (rows[0].fault, title(rows), describe(rows)))
+        self.by_fault().map(|rows| (rows[0].fault, self.title(rows), describe(rows)))
     }
 
     /// A line for each kind of fault, over all its nodes: `2 × kill of n1, n2: 4 processes killed`.
@@ -171,7 +195,7 @@ impl Evidence {
             let faults = rows.chunk_by(|a, b| a.fault == b.fault).count();
             let times = if faults > 1 { format!("{faults} × ") } else { String::new() };
             let effects: Vec<_> = grouped(&rows, |row| &row.what).iter().map(|rows| total(rows)).collect();
-            format!("{times}{}: {}", title(&rows), effects.join(", "))
+            format!("{times}{}: {}", self.title(&rows), effects.join(", "))
         });
         kinds.collect()
     }
@@ -199,23 +223,6 @@ fn total(rows: &[EvidenceRow]) -> String {
     } else {
         words(amounts.max_by(|a, b| a.abs().total_cmp(&b.abs()))) + " (max)"
     }
-}
-
-/// `kill of n1, n2`, from the rows of one fault.
-fn title(rows: &[EvidenceRow]) -> String {
-    let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
-    format!("{} of {}", rows[0].kind, Vec::from_iter(names).join(", "))
-}
-
-fn doubt(rows: &[EvidenceRow]) -> Option<String> {
-    let mut nodes = rows.chunk_by(|a, b| a.node == b.node);
-    let has_effect = nodes.any(|rows| rows.iter().all(|row| row.what != finding::NO_EFFECT));
-    let mut doubts = DOUBTS.iter().filter(|(what, _)| !(has_effect && *what == finding::NO_EFFECT));
-    doubts.find_map(|(what, words)| {
-        let row = rows.iter().find(|row| row.what == *what)?;
-        let why = row.subject.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        Some(format!("fault {} ({}) {words}{why}", row.fault, title(rows)))
-    })
 }
 
 /// The rows of one fault in words. Nodes are listed separately, because their links may overlap.

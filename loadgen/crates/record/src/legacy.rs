@@ -21,6 +21,11 @@ pub fn interruptions(manifest: &Manifest) -> Vec<Interruption> {
     std::iter::once(Interruption::new(cause, why)).chain(restarts).collect()
 }
 
+/// Whether the run's release called a Compose service `n1` in sentences too. Its `summary.json` keeps those.
+pub fn has_only_node_numbers(manifest: &Manifest) -> bool {
+    ["0.1.0", "0.1.1", "0.1.2", "0.1.3", "0.1.4"].contains(&manifest.version.as_str())
+}
+
 /// Leaves only the evidence in the detail of a crash, which began with the node's name.
 pub fn upgrade(problem: &mut NodeProblem) {
     if let Some(name) = problem.node.map(process_name)

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+pub use loadgen_cluster::sdk::MAX_DETAIL;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,8 +12,6 @@ use crate::{
 
 /// The maximum length of a name, characters.
 pub const MAX_NAME: usize = 300;
-/// The maximum length of a counter-example or an output, characters.
-pub const MAX_DETAIL: usize = 1000;
 /// The maximum number of rows of each file.
 pub const MAX_ROWS: usize = 20_000;
 /// Counts up to this can be added without overflow.

@@ -2,20 +2,9 @@
 
 use std::{collections::BTreeMap, io::ErrorKind, path::Path};
 
-use serde::{Deserialize, Serialize};
+pub use loadgen_cluster::requests::{StatusCount, is_gateway_error};
 
 use crate::{Bounds, RecordError, file, rows};
-
-/// The responses of one status to one operation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StatusCount {
-    /// The name of the operation.
-    pub operation: String,
-    /// The HTTP status.
-    pub status: u16,
-    /// How many responses had it.
-    pub count: u64,
-}
 
 impl rows::Row for StatusCount {
     const MAX_ROWS: usize = 100_000;
@@ -76,10 +65,4 @@ pub fn warning(counts: &[StatusCount]) -> Option<String> {
     let hint = totals.keys().map(|status| addressing_hint(*status)).reduce(Option::and)??;
     let statuses = Vec::from_iter(totals.keys().map(u16::to_string)).join(" or ");
     Some(format!("the application only answered {statuses}: {hint}"))
-}
-
-/// Whether a proxy answers with this status when its upstream is down.
-#[doc(hidden)]
-pub fn is_gateway_error(status: u16) -> bool {
-    matches!(status, 502..=504)
 }

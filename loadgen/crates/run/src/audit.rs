@@ -127,8 +127,8 @@ impl Audit<'_> {
 
     /// Finds requests that were sent to a node, and succeeded, while a fault should have kept it from answering.
     fn contradictions(&self, history: impl Iterator<Item = HistoryRecord>) -> Vec<EvidenceRow> {
-        let windows =
-            self.windows(|event| FaultKind::named(&event.detail).is_some_and(|kind| kind.silences()));
+        let windows = self
+            .windows(|event| FaultKind::named(&event.detail).is_some_and(|kind| kind.properties().silences));
         if windows.is_empty() {
             return Vec::new();
         }

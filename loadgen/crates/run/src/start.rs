@@ -7,18 +7,16 @@ use std::{
 };
 
 use loadgen_cluster::{
-    Cluster, Driver, DriverError, Host, LinkNeeds, NodePrograms, StartOptions,
+    Cluster, Driver, DriverError, Host, LinkNeeds, NodePrograms,
     access::NodeAccess,
     retention::Retention,
     spec::{Blueprint, DriverOptions},
 };
 use loadgen_docker::{ContainerCluster, Origin};
-use loadgen_drivers::{
-    PeerProcesses, Processes, SimulatedCluster,
-    blueprint::{Servers, VeilNodes},
-};
+use loadgen_drivers::{Processes, Servers};
 use loadgen_scenario::{Database, System, Target, fault::Capability};
 use loadgen_systems::{Store, SystemError};
+use loadgen_veil::{PeerProcesses, SimulatedCluster, StartOptions, VeilNodes};
 use veil_env::network::{Tcp, loopback::Loopback};
 
 use crate::{RunError, RunOptions, progress::Step};
@@ -86,7 +84,10 @@ pub async fn start_cluster(
     if driver == Driver::Hosts && hosts.is_empty() {
         return Err(DriverError::new("the hosts driver needs at least one host"));
     }
-    let placing = DriverOptions { hosts: hosts_in_use(driver, hosts), ..DriverOptions::of(&options) };
+    let placing = DriverOptions {
+        hosts: hosts_in_use(driver, hosts),
+        ..loadgen_veil::settings::driver_options(&options)
+    };
     start_nodes(driver, placing, options, NodePrograms::default()).await
 }
 
@@ -213,5 +214,5 @@ pub(crate) async fn start_peers(
     let links = scenario.link_needs(|target| *target == Target::Peer);
     let options =
         DriverOptions::new(folder.join("peers"), program.clone(), links, scenario.seed, retention.clone());
-    Ok(loadgen_drivers::start_peers(options, nodes.to_vec(), access).await?)
+    Ok(loadgen_veil::start_peers(options, nodes.to_vec(), access).await?)
 }

@@ -37,6 +37,9 @@ pub struct Summary {
     pub operations: BTreeMap<&'static str, Operations>,
     /// Why operations were not answered, and how many.
     pub errors: Reasons,
+    /// The order of the table.
+    #[serde(skip)]
+    order: Vec<&'static str>,
 }
 
 /// How operations ended.
@@ -182,6 +185,11 @@ impl Summary {
                 .map(|(kind, tally)| (scenario.operation_name(kind), tally.operations()))
                 .collect(),
             errors,
+            order: scenario
+                .operations_in_order()
+                .into_iter()
+                .map(|kind| scenario.operation_name(kind))
+                .collect(),
         })
     }
 }
@@ -215,12 +223,15 @@ impl fmt::Display for Summary {
             write!(f, "; generator lag {p50_ms:.2} ms (p50), {p99_ms:.2} ms (p99)")?;
         }
         writeln!(f)?;
-        write!(f, "\n{:14} {:>9}", "", "due")?;
+        let width = operations.keys().map(|name| name.chars().count()).fold(14, usize::max);
+        write!(f, "\n{:width$} {:>9}", "", "due")?;
         OutcomeKind::ALL.iter().try_for_each(|kind| write!(f, " {:>9}", kind.name()))?;
         writeln!(f, " {:>8} {:>8} {:>8} {:>8} {:>8}  ms", "mean", "p50", "p95", "p99", "max")?;
-        let rows = operations.iter().map(|(name, row)| (*name, row)).chain([("all", all)]);
+        let mut rows = Vec::from_iter(operations.iter().map(|(name, row)| (*name, row)));
+        rows.sort_by_cached_key(|(name, _)| self.order.iter().position(|other| other == name));
+        rows.push(("all", all));
         for (name, Operations { offered, outcomes, latency }) in rows {
-            write!(f, "{name:14} {offered:>9}")?;
+            write!(f, "{name:width$} {offered:>9}")?;
             OutcomeKind::ALL.iter().try_for_each(|kind| write!(f, " {:>9}", outcomes[kind.name()]))?;
             match latency {
                 Some(Latency { mean_ms, p50_ms, p95_ms, p99_ms, max_ms }) => {

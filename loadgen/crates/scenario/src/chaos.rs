@@ -51,7 +51,8 @@ impl Chaos {
             if at >= end {
                 break;
             }
-            standing.add(&fault, at + fault.heal.unwrap_or_default() + kind.recovery(self.recovery));
+            standing
+                .add(&fault, at + fault.heal.unwrap_or_default() + kind.properties().recovery(self.recovery));
             faults.push(Fault { at, ..fault });
             let gap = exponential(&mut rng) * self.every.as_millis() as f64;
             at += Duration::from_millis(gap.round() as u64);
@@ -64,10 +65,14 @@ impl Chaos {
         let heal = Duration::from_millis(rng.random_range(shortest..=longest));
         let narrow = [if cluster.names_leader() { Target::Leader } else { Target::Random }, Target::Random];
         let wide = [Target::Majority, Target::All];
-        let targets = if kind.may_hit_majority() && rng.random_ratio(1, WIDE) { wide } else { narrow };
+        let targets =
+            if kind.properties().may_hit_majority && rng.random_ratio(1, WIDE) { wide } else { narrow };
         let drawn = targets[rng.random_range(0..targets.len())].clone();
         let target = kind.own_targets(cluster.nodes).map_or(drawn, Target::Members);
-        Fault { heal: (!kind.heals_by_itself()).then_some(heal), ..Fault::new(kind.clone(), target) }
+        Fault {
+            heal: (!kind.properties().heals_by_itself).then_some(heal),
+            ..Fault::new(kind.clone(), target)
+        }
     }
 }
 
@@ -131,7 +136,7 @@ impl Standing {
     fn weight(&self, fault: &Fault) -> usize {
         match fault.target {
             Target::Members(_) => self.nodes,
-            _ if fault.target.count(self.nodes) == 1 => fault.kind.affected(self.nodes),
+            _ if fault.target.count(self.nodes) == 1 => (fault.kind.properties().affected)(self.nodes),
             _ => self.nodes,
         }
     }
@@ -158,7 +163,7 @@ mod tests {
             tls: true,
             limits: NodeLimits::default(),
             slow_disk: None,
-            policy: Default::default(),
+            policy: crate::Policy("health"),
             simulated_work: Duration::ZERO,
             coordinator: Default::default(),
             store: None,

@@ -56,13 +56,12 @@ pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
 pub use member::Member;
 pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
-    Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
+    Coordinator, Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings,
+    MariaDbUpdate, Policy, System,
 };
 pub use system_properties::SystemProperties;
 pub use tables::hunt::{Accepted, HuntSettings, Reproduces};
 pub use target::{After, Fault, Target, Trigger, When};
-use veil_config::CoordinatorConfig;
-use veil_election::balance::PolicyName;
 
 /// A complete scenario. Defaults are filled in, and every value has been checked.
 #[derive(Debug, Clone, PartialEq)]
@@ -93,6 +92,23 @@ impl Scenario {
     #[doc(hidden)]
     pub fn operation_name(&self, operation: OperationId) -> &'static str {
         self.operation_names().of(operation)
+    }
+
+    /// Its operations in the order of tables: each flow followed by its steps, and then the others as the file has them.
+    pub fn operations_in_order(&self) -> Vec<OperationId> {
+        let names = self.operation_names();
+        let named = self.cluster.custom.as_ref().and_then(|custom| custom.client.named.as_ref());
+        let written = named.iter().flat_map(|named| &named.written).filter_map(|name| names.exactly(name));
+        let mut all = Vec::new();
+        let mut built_in = OperationKind::KNOWN.map(OperationId::from);
+        built_in.sort();
+        for id in written.chain(names.own().map(|(id, _)| id)).chain(built_in) {
+            all.push(id);
+            all.extend(self.load.flows.get(&id).iter().flat_map(|flow| &flow.steps));
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        all.retain(|id| seen.insert(*id));
+        all
     }
 
     /// Whether its workload is `commands`, so that it has no requests.
@@ -133,11 +149,11 @@ pub struct Cluster {
     /// A node whose disk is slow, if one is.
     pub slow_disk: Option<SlowDisk>,
     /// How a node is chosen to seal an image.
-    pub policy: PolicyName,
+    pub policy: Policy,
     /// How much longer each image occupies a sealing thread.
     pub simulated_work: Duration,
     /// Who assigns sealing tasks.
-    pub coordinator: CoordinatorConfig,
+    pub coordinator: Coordinator,
     /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
     pub store: Option<Database>,
     /// The executables of the nodes.

@@ -102,7 +102,7 @@ impl Scenario {
     #[doc(hidden)]
     pub fn link_needs(&self, at: impl Fn(&Target) -> bool) -> LinkNeeds {
         let faults = self.faults.iter().filter(|fault| at(&fault.target));
-        faults.map(|fault| fault.kind.link_needs()).max().unwrap_or(LinkNeeds::None)
+        faults.map(|fault| fault.kind.properties().link_needs).max().unwrap_or(LinkNeeds::None)
     }
 
     /// Whether the run records the calls between its members.

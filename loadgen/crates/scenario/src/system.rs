@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use veil_types::settings::{Detection, ElectionTiming};
+
 use crate::OperationKind;
 
 /// A supported system, with its settings.
@@ -233,5 +235,48 @@ impl Database {
             Self::Started(system) => system.most_nodes(),
             Self::Existing(_) => 0,
         }
+    }
+}
+
+/// The name of a policy by which Veil chooses the node that seals an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Policy(pub &'static str);
+
+impl Policy {
+    /// Those that nodes know.
+    pub const ALL: [Self; 6] = [
+        Self("health"),
+        Self("least_loaded"),
+        Self("two_choices"),
+        Self("round_robin"),
+        Self("random"),
+        Self("cpu_load_average"),
+    ];
+
+    /// The name in scenarios and in `node.toml`.
+    pub fn name(self) -> &'static str {
+        self.0
+    }
+}
+
+/// How Veil's nodes choose who assigns sealing tasks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Coordinator {
+    /// One of [`Self::STRATEGIES`].
+    pub strategy: &'static str,
+    /// How they notice that the coordinator has failed.
+    pub detect: Detection,
+    /// The timeouts of an election.
+    pub timing: ElectionTiming,
+}
+
+impl Coordinator {
+    /// The strategies that nodes know.
+    pub const STRATEGIES: [&str; 3] = ["raft", "load_bully", "next_in_line"];
+}
+
+impl Default for Coordinator {
+    fn default() -> Self {
+        Self { strategy: "raft", detect: Detection::default(), timing: ElectionTiming::default() }
     }
 }

@@ -267,6 +267,16 @@ impl Cluster {
         services.get(node.checked_sub(1)? as usize).map(String::as_str)
     }
 
+    /// What the user calls each node that is a Compose service: `app`, or `app-2` for one of its replicas.
+    pub fn node_labels(&self) -> std::collections::BTreeMap<NodeId, String> {
+        let Some(Source::Compose { services, .. }) = self.source() else { return Default::default() };
+        let label = |(index, name): (usize, &String)| {
+            let count = |among: &[String]| among.iter().filter(|other| *other == name).count();
+            if count(services) == 1 { name.clone() } else { format!("{name}-{}", count(&services[..=index])) }
+        };
+        (1..).zip(services.iter().enumerate().map(label)).collect()
+    }
+
     pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
         self.custom.as_ref().map(|custom| custom.idempotent_requests()).unwrap_or_default()
     }

@@ -1,11 +1,9 @@
 //! Systems other than Veil, under the same load and the same faults.
 //!
-//! A scenario can describe any system, which [`custom`] then talks to. A built-in adapter is only needed to run Veil's own
+//! A scenario can describe any system, which `loadgen-client` then talks to. A built-in adapter is only needed to run Veil's own
 //! workload: it defines how the servers are started, and implements [`Store`].
 
 mod client;
-#[doc(hidden)]
-pub mod custom;
 mod etcd;
 #[cfg(feature = "sql")]
 mod galera;

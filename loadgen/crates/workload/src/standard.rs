@@ -1,11 +1,12 @@
 //! The operations of Jepsen's standard workloads. Each depends on its number and its seed alone, so that any number of
 //! generators draw the same ones.
 
+use loadgen_client::{Answered, Op, shown};
+use loadgen_record::{Outcome, Reply};
 use loadgen_scenario::{
     Load, OperationKind,
-    custom::{Draw, Model, ModelSpec, NO_TOKEN, Objects, Workload},
+    custom::{Answer, Draw, Function, Model, ModelSpec, NO_TOKEN, Objects, Workload},
 };
-use loadgen_systems::custom::Op;
 use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
 use serde_json::{Value, json};
 
@@ -13,6 +14,21 @@ use crate::Planned;
 
 /// After this many operations, reads of a set get rarer.
 const SMALL_SET: f64 = 2000.0;
+
+/// The outcome for the history.
+pub fn outcome(answered: Answered, op: &Op) -> Outcome {
+    let reason = answered.error.as_deref().map(shown);
+    match (answered.answer, reason) {
+        (Answer::Ok, _) => {
+            let has_result = Function::named(op.f).is_some_and(Function::has_result);
+            Outcome::Ok(Reply::Value(if has_result { &answered.value } else { &op.value }.to_string()))
+        }
+        // The system has answered, so this is no outage.
+        (Answer::Fail, None) if op.is_conditional() => Outcome::Ok(Reply::Refused),
+        (Answer::Fail, reason) => Outcome::Failed(reason.unwrap_or_else(|| "no error was given".to_owned())),
+        (Answer::Info, reason) => Outcome::Unknown(reason.unwrap_or_else(|| "no error was given".to_owned())),
+    }
+}
 
 /// Draws the key and the argument of an operation.
 pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: &mut impl Rng) -> Op {

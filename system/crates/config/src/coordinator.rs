@@ -5,6 +5,7 @@ use std::time::Duration;
 use humantime::format_duration;
 use serde::{Deserialize, Serialize};
 use veil_election::{Detection, ElectionTiming, Strategy};
+use veil_types::settings::invalid_timeout;
 
 use crate::{ConfigError, settings::duration};
 
@@ -34,9 +35,6 @@ impl Default for CoordinatorConfig {
 }
 
 impl CoordinatorConfig {
-    /// The maximum of all durations.
-    const LONGEST: Duration = Duration::from_secs(3_600);
-
     /// This strategy with the default timeouts.
     pub fn of(strategy: Strategy) -> Self {
         let ElectionTiming { heartbeat, failure_timeout, answer_timeout } = ElectionTiming::default();
@@ -58,20 +56,8 @@ impl CoordinatorConfig {
     /// # Errors
     /// If one is invalid. The error names it.
     pub fn check(&self) -> Result<(), ConfigError> {
-        let shortest = Duration::from_millis(1);
-        if self.heartbeat < shortest || self.heartbeat.saturating_mul(2) > self.failure_timeout {
-            let expected = "at least 1ms and at most half of coordinator.failure_timeout";
-            let value = format_duration(self.heartbeat);
-            return Err(ConfigError::value("coordinator.heartbeat", value, expected));
-        }
-        if self.failure_timeout > Self::LONGEST {
-            let value = format_duration(self.failure_timeout);
-            return Err(ConfigError::value("coordinator.failure_timeout", value, "at most 1h"));
-        }
-        if !(shortest..=Self::LONGEST).contains(&self.answer_timeout) {
-            let value = format_duration(self.answer_timeout);
-            return Err(ConfigError::value("coordinator.answer_timeout", value, "1ms to 1h"));
-        }
-        Ok(())
+        invalid_timeout(self.timing()).map_or(Ok(()), |(key, value, expected)| {
+            Err(ConfigError::value(key, format_duration(value), expected))
+        })
     }
 }

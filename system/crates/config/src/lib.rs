@@ -27,6 +27,7 @@ pub use self::{
 use veil_crypto::identity::ClusterKeys;
 use veil_directory::Quotas;
 use veil_env::files::{resolve, text};
+pub use veil_types::settings::Route;
 use veil_types::{Member, NodeId, StoredFormat};
 
 /// The versions of `node.toml`, and of the keys that it names. A file without the key `version` has version 2, or 1 if it
@@ -103,16 +104,6 @@ pub struct Listen {
     /// file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub http_hosts: Vec<String>,
-}
-
-/// An address that is used instead of a member's own.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Route {
-    /// The address that the other members know.
-    pub to: String,
-    /// The address to connect to instead.
-    pub via: String,
 }
 
 /// Maximum size of the configuration and of a key file, bytes.

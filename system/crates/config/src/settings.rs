@@ -104,7 +104,7 @@ impl Default for SealingConfig {
 
 impl SealingConfig {
     /// The maximum of `simulated_work`.
-    pub const MAX_SIMULATED_WORK: Duration = Duration::from_secs(10);
+    pub const MAX_SIMULATED_WORK: Duration = veil_types::settings::MAX_ADDED_DELAY;
 
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         if !(1..=1024).contains(&self.threads) {
@@ -203,7 +203,7 @@ pub struct ExperimentConfig {
 
 impl ExperimentConfig {
     /// The maximum of `sync_delay`.
-    pub const MAX_SYNC_DELAY: Duration = Duration::from_secs(10);
+    pub const MAX_SYNC_DELAY: Duration = veil_types::settings::MAX_ADDED_DELAY;
 
     pub(crate) fn is_nothing(&self) -> bool {
         *self == Self::default()

@@ -28,9 +28,10 @@ pub use self::{
     message::{CoordinatorAnswer, CoordinatorRequest, Message, NODES_MAX, Outgoing},
     next_in_line::NextInLine,
     raft::Raft,
-    strategy::{Detection, ElectionTiming, Strategy},
+    strategy::Strategy,
 };
 use veil_types::NodeId;
+pub use veil_types::settings::{Detection, ElectionTiming};
 
 /// The time in which one node coordinates. A later epoch is greater.
 ///

@@ -1,8 +1,14 @@
 //! Members that earlier releases had. The facade has the other released names.
 
-use std::io;
+use std::{io, sync::Arc};
 
-use crate::{disk::Disk, network::Standing};
+use crate::{
+    disk::Disk,
+    network::{
+        Network, Standing,
+        tls::{NodeTls, Tls, TlsError},
+    },
+};
 
 #[doc(hidden)]
 impl dyn Disk + '_ {
@@ -28,4 +34,12 @@ impl Standing {
     #[deprecated = "use `Unauthenticated`"]
     #[expect(non_upper_case_globals, reason = "it stands for a variant")]
     pub const Anonymous: Self = Self::Unauthenticated;
+}
+
+#[doc(hidden)]
+impl Tls {
+    #[deprecated = "use `cluster`"]
+    pub fn peers(inner: Arc<dyn Network>, node: &NodeTls) -> Result<Self, TlsError> {
+        Self::cluster(inner, node)
+    }
 }

@@ -2,6 +2,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+pub mod certificate;
 pub mod codec;
 #[doc(hidden)]
 pub mod deprecated;
@@ -11,6 +12,7 @@ mod media;
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 mod name;
+pub mod settings;
 mod stored;
 #[doc(hidden)]
 pub mod text;

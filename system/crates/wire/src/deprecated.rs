@@ -1,15 +1,10 @@
 //! Members that earlier releases had. The facade has the other released names.
 
-use std::sync::Arc;
-
-use veil_env::network::Network;
-
 use crate::{
     client::{Asked, MemberError, Request},
     connections::Connections,
     frame::Link,
     limits::Limits,
-    tls::{NodeTls, Tls, TlsError},
 };
 
 #[doc(hidden)]
@@ -53,13 +48,5 @@ impl Request {
     #[deprecated = "use `timeout_ms`"]
     pub fn patience_ms(&self) -> u64 {
         self.timeout_ms()
-    }
-}
-
-#[doc(hidden)]
-impl Tls {
-    #[deprecated = "use `cluster`"]
-    pub fn peers(inner: Arc<dyn Network>, node: &NodeTls) -> Result<Self, TlsError> {
-        Self::cluster(inner, node)
     }
 }

@@ -84,6 +84,15 @@ fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
     }
 }
 
+#[test]
+fn the_general_crates_of_the_platform_do_not_know_the_photo_system() {
+    for name in ["scenario", "cluster", "drivers", "docker", "client"] {
+        let mut of_veil = dependencies_of(&format!("loadgen-{name}"));
+        of_veil.retain(|used| used.contains("veil") || used == "stego");
+        assert_eq!(Vec::from_iter(of_veil), ["veil-env", "veil-types"], "loadgen-{name}");
+    }
+}
+
 /// The crates that Cargo builds for a selection of packages, each with its features.
 fn built_for(selection: &str, edges: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))

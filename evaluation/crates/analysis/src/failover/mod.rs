@@ -28,7 +28,7 @@ pub mod words;
 
 use std::collections::BTreeMap;
 
-use loadgen_record::{FIRST_SERVICE, process_name};
+use loadgen_record::{MemberKind, process_name};
 use loadgen_scenario::{FailoverFigure, OperationId};
 
 pub(crate) use crate::downtime::DECIDING_S;
@@ -47,6 +47,8 @@ pub use unavailable::Unavailable;
 pub struct Failover {
     /// The index in the scenario's list of faults.
     pub index: usize,
+    /// What the user calls the affected nodes, if they are Compose services.
+    pub labels: Option<String>,
     /// The type of the fault, as in the scenario.
     pub kind: String,
     /// The target, as in the scenario: `leader`, `random`, `minority`, `majority`, `all`, `n2`.
@@ -119,6 +121,7 @@ impl Failover {
             "majority" => "a majority".to_owned(),
             "all" => "all nodes".to_owned(),
             "peer" => "a peer".to_owned(),
+            nodes if nodes == node_list(&self.nodes) => self.labels.as_deref().unwrap_or(nodes).to_owned(),
             other => other.to_owned(),
         }
     }
@@ -126,8 +129,13 @@ impl Failover {
     /// The affected nodes by name: `n1, n3`, or the Compose service.
     #[doc(hidden)]
     pub fn node_names(&self) -> String {
-        match self.nodes.first() {
-            Some(FIRST_SERVICE..) => self.target.clone(),
+        self.labels.clone().unwrap_or_else(|| self.stored_names())
+    }
+
+    /// The same for stored fields, in which a node is always `n1`.
+    pub fn stored_names(&self) -> String {
+        match self.nodes.first().copied().map(MemberKind::of) {
+            Some(MemberKind::Service) => self.target.clone(),
             _ => node_list(&self.nodes),
         }
     }

@@ -9,7 +9,7 @@ use super::{Elect, Failover, Noise, Recover, Unavailable};
 #[doc(hidden)]
 pub fn participle(fault: &Failover) -> String {
     match FaultKind::named(&fault.kind) {
-        Some(kind) => kind.participle().to_owned(),
+        Some(kind) => kind.properties().participle.to_owned(),
         // Run directories of other versions may have such faults.
         None => format!("affected by {}", fault.kind),
     }

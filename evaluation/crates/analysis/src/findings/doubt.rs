@@ -171,7 +171,8 @@ fn dead_connections(Case { run, failovers, finding }: &Case<'_>) -> Grounds {
     let is_implied = matches!(finding.rule, Rule::Limit { implied: Some(_), .. } | Rule::NoOutage);
     let until_s = finding.span_s.filter(|_| finding.kind == Kind::Outage).map_or(run.end_s(), |span| span.1);
     failovers.iter().filter(|_| is_implied).find_map(|fault| {
-        let timeout_s = run.scenario.faults.get(fault.index)?.kind.dead_connection_timeout()?.as_secs_f64();
+        let timeout_s =
+            run.scenario.faults.get(fault.index)?.kind.properties().dead_connection_timeout?.as_secs_f64();
         let text =
             format!("fault {} left dead connections, which may take {timeout_s} s to time out", fault.index);
         (0.0..timeout_s).contains(&(until_s - fault.asked_s)).then_some((Some(fault.index), text))

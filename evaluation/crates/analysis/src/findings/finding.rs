@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use evaluation_run::{RunDirectory, escape};
 use loadgen_record::{
-    FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE,
+    MemberKind,
     interruption::Cause,
     properties::{Modality, Source},
 };
@@ -182,10 +182,10 @@ impl Member {
 
     /// What it shares with the members that run the same program; `None` for a node.
     fn role(&self) -> Option<&str> {
-        match self.id {
-            FIRST_SERVICE.. => Some(&self.name),
-            FIRST_DATABASE.. => Some("database"),
-            FIRST_PEER.. => Some("peer"),
+        match MemberKind::of(self.id) {
+            MemberKind::Service => Some(&self.name),
+            MemberKind::Database => Some("database"),
+            MemberKind::Peer => Some("peer"),
             _ => None,
         }
     }

@@ -1,7 +1,7 @@
 //! The findings about single members: they crash, do not come back, or leak.
 
 use evaluation_run::RunDirectory;
-use loadgen_record::{FIRST_DATABASE, FIRST_PEER, Manifest, interruption::Cause, problems::Symptom};
+use loadgen_record::{Manifest, MemberKind, interruption::Cause, problems::Symptom};
 
 use super::{Finding, Kind, Member, Rule};
 use crate::{failover::Failover, growth};
@@ -11,9 +11,9 @@ pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
     let mut failures = run.interruptions();
     failures.sort_by_key(|failure| failure.member);
     let findings = failures.into_iter().filter(|one| one.cause == Cause::NotStarted).filter_map(|failure| {
-        let id = failure.member.filter(|id| matches!(*id, ..FIRST_PEER | FIRST_DATABASE..))?;
+        let id = failure.member.filter(|id| MemberKind::of(*id) != MemberKind::Peer)?;
         let member = Member::of(run, id);
-        let text = format!("{} did not start again", member.name);
+        let text = format!("{} did not start again", run.label(member.id));
         Some(Finding {
             members: vec![member],
             span_s: failure.at_s.map(|at_s| (at_s, at_s)),
@@ -37,7 +37,7 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
     let interruptions = run.interruptions();
     let findings = recorded.chain(silent).filter_map(|(id, symptom, detail)| {
         let members = Vec::from_iter(id.map(|id| Member::of(run, id)));
-        let name = members.first().map_or("a process", |member| &member.name);
+        let name = members.first().map_or_else(|| "a process".to_owned(), |member| run.label(member.id));
         let (kind, rule, text) = match symptom {
             _ if not_started.iter().any(|finding| finding.members == members) => return None,
             Symptom::Crashed => (Kind::Crash, Rule::NoCrash, format!("{name} crashed: {detail}")),
@@ -77,8 +77,12 @@ pub(super) fn add_cause(run: &RunDirectory, failovers: &[Failover], finding: &mu
         Some((folder, file)) if folder.contains('/') => format!("…/{file}"),
         _ => word.to_owned(),
     });
-    finding.title =
-        Some(format!("{} {what} at {:.1} s: {}", member.name, exit.at_s, Vec::from_iter(words).join(" ")));
+    finding.title = Some(format!(
+        "{} {what} at {:.1} s: {}",
+        run.label(member.id),
+        exit.at_s,
+        Vec::from_iter(words).join(" ")
+    ));
     finding.cause = Some(exit.cause.gist.clone());
     finding.span_s = Some((exit.at_s, exit.at_s));
     // The fault that found the member dead came too late to be the cause.

@@ -162,3 +162,29 @@ fn checks_that_lack_the_same_are_a_finding_each_and_one_reason() {
     assert!(assessment.findings.len() > assessment.judgement.reasons.len());
     assert!(signatures(&run).contains(&"undecided/converged".to_owned()));
 }
+
+#[test]
+fn a_request_that_stays_unanswered_while_a_busy_machine_stalls_is_in_doubt() {
+    use evaluation_run::synthetic::machine::{always, stall};
+    use loadgen_record::{
+        MachineMetric,
+        trials::{State, TrialRecord},
+    };
+
+    let mut run = changed(0.0, |_| {});
+    let (state, subject) = (State::Unanswered, "view".to_owned());
+    let trial = TrialRecord {
+        faults: 1,
+        began_s: 14.0,
+        healed_s: 20.0,
+        ended_s: 28.0,
+        state,
+        subject,
+        ..Default::default()
+    };
+    run.trials = vec![TrialRecord::default(), trial];
+    always(&mut run, MachineMetric::CpuPressurePercent, 100.0);
+    assert_eq!(assess(&run).judgement.verdict, Verdict::Fail, "it was prompt on as busy a machine");
+    stall(&mut run, MachineMetric::TimerLateMs, &[(21.0, 25.0)]);
+    assert_eq!(assess(&run).judgement.verdict, Verdict::Inconclusive);
+}

@@ -10,7 +10,7 @@ use crate::failover::{Failover, words::fault_name};
 pub(super) fn unsteady(run: &RunDirectory, failovers: &[Failover]) -> Option<Finding> {
     let last @ TrialRecord { subject, detail, .. } = run.trials.last()?;
     let members = Vec::from_iter(last.node.map(|id| Member::of(run, id)));
-    let place = members.first().map(|member| format!(" at {}", member.name)).unwrap_or_default();
+    let place = members.first().map(|member| format!(" at {}", run.label(member.id))).unwrap_or_default();
     let faults = failovers.iter().filter(|fault| last.fault_numbers().contains(&fault.index));
     let moment = match &Vec::from_iter(faults.map(fault_name))[..] {
         [] => "without a fault".to_owned(),

@@ -5,7 +5,7 @@ use std::{cell::LazyCell, collections::BTreeMap};
 
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
-    FIRST_PEER, FIRST_SERVICE,
+    MemberKind,
     limit::{Stalls, without_majority},
     quantity::counted,
 };
@@ -326,8 +326,9 @@ fn should_serve_from(run: &RunDirectory, failovers: &[Failover]) -> f64 {
     let healed_s = |fault: &Failover| fault.healed_s.filter(|at_s| *at_s < run.end_s());
     let times = without_majority(&run.events, run.scenario.cluster.nodes);
     // Peers and database servers may have no replacement.
-    let is_missed =
-        |fault: &Failover| healed_s(fault).is_none() && fault.nodes.iter().any(|id| *id >= FIRST_PEER);
+    let is_missed = |fault: &Failover| {
+        healed_s(fault).is_none() && fault.nodes.iter().any(|id| MemberKind::of(*id) != MemberKind::Node)
+    };
     if times.iter().any(|time| time.1 >= run.end_s()) || failovers.iter().any(is_missed) {
         return f64::INFINITY;
     }
@@ -341,11 +342,17 @@ fn nobody_left(run: &RunDirectory, failovers: &[Failover], needs_services: bool)
     // The changes in the number of affected nodes.
     let mut changes: Vec<(f64, u64, i64)> = Vec::new();
     for fault in failovers {
-        let Some(kind) = FaultKind::named(&fault.kind).filter(|kind| !kind.is_tolerable()) else { continue };
+        let Some(kind) = FaultKind::named(&fault.kind).filter(|kind| !kind.properties().is_tolerable) else {
+            continue;
+        };
         let affected = match &fault.nodes {
-            targets if needs_services && targets.iter().any(|id| *id >= FIRST_SERVICE) => &nodes,
             targets
-                if kind.silences()
+                if needs_services && targets.iter().any(|id| MemberKind::of(*id) == MemberKind::Service) =>
+            {
+                &nodes
+            }
+            targets
+                if kind.properties().silences
                     || (has_services
                         && matches!(kind.capability(), Capability::Network | Capability::Calls)) =>
             {

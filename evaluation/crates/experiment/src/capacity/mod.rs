@@ -95,7 +95,11 @@ pub fn main(mut args: RunArgs, json: bool, junit: Option<&Path>) -> anyhow::Resu
     let summary = Summary::new(options.name, plan, steps, search.bounds(), &end, began.elapsed());
     let html = files::write(&summary, &folder)?;
     ci::tell(&[summary.suite()], junit, file.as_deref())?;
-    let text = if json { files::json(&summary, &html) } else { summary.text(&html) };
+    let text = if json {
+        files::json(&summary, &html)
+    } else {
+        evaluation_report::terminal::coloured(summary.text(&html), summary.verdict)
+    };
     console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(summary.verdict.into())
 }

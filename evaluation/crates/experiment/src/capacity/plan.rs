@@ -162,7 +162,7 @@ fn hold_faults(scenario: &mut Scenario, warmup: Duration) -> anyhow::Result<Opti
     let is_scheduled = scenario.faults.iter().any(|fault| !fault.at.is_zero() || fault.heal.is_some());
     for fault in &mut scenario.faults {
         let kind = &fault.kind;
-        if kind.heals_by_itself() {
+        if kind.properties().heals_by_itself {
             bail!("the fault {} heals by itself, and so cannot last for a step; {REMEDY}", kind.name());
         }
         if fault.trigger.is_some() || fault.heal.is_some_and(|heal| fault.at + heal <= last) {

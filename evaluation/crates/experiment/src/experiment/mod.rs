@@ -141,7 +141,8 @@ fn show(
 ) -> anyhow::Result<ExitCode> {
     let made = make(folder)?;
     tell(&made)?;
-    let text = if json { made.json() } else { made.text() };
+    let text =
+        if json { made.json() } else { evaluation_report::terminal::coloured(made.text(), made.verdict) };
     console::print(&text).with_context(|| format!("the report is {}", made.html.display()))?;
     Ok(made.verdict.into())
 }

@@ -375,7 +375,10 @@ fn tell(comparisons: &[Comparison], judging: &JudgingArgs, about: Option<&Path>)
     ci::tell(&suites, judging.junit.as_deref(), about)?;
     let text = match judging.json {
         true => show::all_as_json(comparisons),
-        false => comparisons.iter().map(Comparison::text).collect(),
+        false => comparisons
+            .iter()
+            .map(|one| evaluation_report::terminal::coloured(one.text(), one.decision.verdict))
+            .collect(),
     };
     console::print(&text)?;
     let any = |verdict| comparisons.iter().any(|comparison| comparison.decision.verdict == verdict);

@@ -71,10 +71,11 @@ impl Outage {
             let heal = heals.find(|heal| (heal.fault, heal.node) == (injected.fault, injected.node));
             Some(Self {
                 node: injected.node,
-                is_local: kind.is_local_outage(),
+                is_local: kind.properties().is_local_outage,
                 injection: times(injected, recovery),
-                heal: heal
-                    .map_or((f64::INFINITY, f64::INFINITY), |heal| times(heal, kind.recovery(recovery))),
+                heal: heal.map_or((f64::INFINITY, f64::INFINITY), |heal| {
+                    times(heal, kind.properties().recovery(recovery))
+                }),
             })
         };
         events.iter().filter(|event| event.event == EventKind::Fault).filter_map(of).collect()

@@ -184,7 +184,7 @@ impl<'a> Choice<'a> {
             ..CrashPoint::at_call(self.point.clone())
         };
         Some(Fault {
-            heal: (!kind.heals_by_itself())
+            heal: (!kind.properties().heals_by_itself)
                 .then(|| Duration::from_millis((heal_s * 1e3) as u64) * (1 + step)),
             trigger: Some(Trigger { after: After::Steady, wait: Duration::ZERO }),
             ..Fault::new(kind.at_crash_point(point)?, target)

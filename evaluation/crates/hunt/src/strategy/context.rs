@@ -141,7 +141,7 @@ impl Context<'_> {
         let members = kind.own_targets(cluster.nodes).unwrap_or_else(|| vec![member.clone()]);
         let heal = self.time(seconds).min(self.known.settings.length.unwrap_or(Duration::MAX));
         let fault = Fault {
-            heal: (!kind.heals_by_itself()).then_some(heal),
+            heal: (!kind.properties().heals_by_itself).then_some(heal),
             ..Fault::new(kind, Target::Members(members))
         };
         self.after(After::Steady, LEAD_IN, fault)

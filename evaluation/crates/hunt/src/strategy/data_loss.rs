@@ -11,8 +11,9 @@ pub(super) struct DataLoss {
 impl Strategy for DataLoss {
     fn propose(&mut self, context: &mut Context) -> Option<Proposal> {
         let known = context.known;
-        let names =
-            Vec::from_iter(known.kinds.iter().filter(|kind| kind.destroys_data()).map(|kind| kind.name()));
+        let names = Vec::from_iter(
+            known.kinds.iter().filter(|kind| kind.properties().destroys_data).map(|kind| kind.name()),
+        );
         let mut pairs = known.pairs(&names);
         pairs.sort_by_key(|(_, member)| member.to_string());
         let faults = context.fresh().in_turn(&mut self.turn, &pairs, |context, (kind, member)| {

@@ -61,7 +61,7 @@ pub(super) fn draw(pattern: Pattern, guess: &mut u64, context: &mut Context) -> 
     let mut kinds = known.kinds.clone();
     kinds.retain(|kind| {
         let nodes = known.targets(kind).into_iter().filter(|info| info.member.service().is_none());
-        !kind.destroys_data() && nodes.count() == cluster.nodes as usize
+        !kind.properties().destroys_data && nodes.count() == cluster.nodes as usize
     });
     let timeout = known.base.load.timeout.div_duration_f64(election).clamp(2.0, 10.0);
     let mut episode =
@@ -129,7 +129,7 @@ impl Episode<'_> {
             event => event,
         };
         let trigger = Trigger { after, wait: self.time(wait) };
-        let heal = (!kind.heals_by_itself()).then(|| self.time(length));
+        let heal = (!kind.properties().heals_by_itself).then(|| self.time(length));
         let target = kind.own_targets(self.cluster.nodes).map_or(target, Target::Members);
         self.faults.push(Fault { heal, trigger: Some(trigger), ..Fault::new(kind.clone(), target) });
     }
@@ -171,7 +171,7 @@ impl Episode<'_> {
 pub(super) fn random(episode: &mut Episode) -> Option<()> {
     let name = episode.kinds.choose(episode.rng)?.name();
     let kind = episode.among(&[name])?;
-    let is_wide = kind.may_hit_majority() || kind.is_tolerable();
+    let is_wide = kind.properties().may_hit_majority || kind.properties().is_tolerable;
     let target = match episode.rng.random_range(0..6) {
         0 if is_wide => ALL,
         1 if is_wide => Target::Majority,

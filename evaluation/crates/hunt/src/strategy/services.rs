@@ -101,14 +101,18 @@ impl Strategy for Services {
         let known = context.known;
         // The episodes of a data store favour the common types anyway.
         let wants_variety = known.is_store() || self.lacks_types(known, context.left);
-        let names =
-            Vec::from_iter(known.kinds.iter().filter(|kind| !kind.destroys_data()).map(|kind| kind.name()));
+        let names = Vec::from_iter(
+            known.kinds.iter().filter(|kind| !kind.properties().destroys_data).map(|kind| kind.name()),
+        );
         let mut pairs = known.pairs(&names);
         pairs.retain(|pair| is_own(known, pair));
         pairs.sort_by_cached_key(|(kind, member)| {
             // Faults at calls cover much of what the others do, but leave no connection dead for good.
-            let boost =
-                if kind.dead_connection_timeout().is_some() && !known.calls.0.is_empty() { 2.0 } else { 1.0 };
+            let boost = if kind.properties().dead_connection_timeout.is_some() && !known.calls.0.is_empty() {
+                2.0
+            } else {
+                1.0
+            };
             let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / (row(kind).1 * boost);
             let is_covered =
                 wants_variety && (self.tried.contains(kind.name()) || self.count(Some(kind), None) > 0);

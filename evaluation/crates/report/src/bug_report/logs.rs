@@ -29,7 +29,7 @@ pub(super) fn excerpt(run: &RunDirectory, finding: &Finding, near: &[LogLine]) -
             format!(
                 "{:7.3} s  {}  {}",
                 line.at_s,
-                run.member_name(line.node),
+                run.label(line.node),
                 relative(&line.text, &run.manifest.name)
             )
         })

@@ -42,7 +42,7 @@ pub(crate) fn render(
     let evidence = finding.evidence.first().filter(|_| logs::exit(run, finding).is_none());
     let evidence = evidence.filter(|evidence| evidence.contains('\n') || !finding.text.contains(*evidence));
     let observed = match logs::exit(run, finding) {
-        Some(exit) => format!("{} exited or gave up: {}", finding.members[0].name, exit.cause.text),
+        Some(exit) => format!("{} exited or gave up: {}", run.label(finding.members[0].id), exit.cause.text),
         None => finding.text.clone(),
     };
     let mut parts = vec![

@@ -96,7 +96,7 @@ pub(super) fn on_member(run: &RunDirectory, fault: &Fault, injected: &Failover) 
         "`{}` {} {}",
         names.join("`, `"),
         if names.len() > 1 { "were" } else { "was" },
-        fault.kind.participle()
+        fault.kind.properties().participle
     )
 }
 

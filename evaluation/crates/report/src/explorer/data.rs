@@ -289,7 +289,7 @@ fn nodes(run: &RunDirectory) -> Vec<Node> {
             run.nodes.iter().zip(&behind).filter(move |(sample, _)| sample.node == id && sample.at_s >= 0.0);
         let own: Vec<_> = own.step_by(every).collect();
         Node {
-            name: format!("n{id}"),
+            name: run.label(id),
             colour: colour % theme::NODES,
             at: own.iter().map(|(sample, _)| (sample.at_s * 100.0).round() / 100.0).collect(),
             cpu: own.iter().map(|(sample, _)| sample.cpu_percent.round() as u32).collect(),
@@ -319,7 +319,7 @@ fn leaders(run: &RunDirectory) -> Vec<Lasting> {
     let leaders = run.events.iter().enumerate().filter(|(_, event)| event.event == EventKind::Leader);
     let lasting = leaders.map(|(place, event)| {
         let term = event.term.map_or_else(String::new, |term| format!(" · term {term}"));
-        let label = format!("n{}{term}", event.node);
+        let label = format!("{}{term}", run.label(event.node));
         let to = tenure::end(event.node, &run.events[place + 1..]);
         Lasting { from: event.completed_s, to, told: label.clone(), label }
     });

@@ -78,7 +78,7 @@ fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
         let behind = own().map(|(_, behind)| *behind).max()?;
         let (memory, behind) = (bytes(memory), thousands(behind));
         let lag = if has_log { format!(", a lag of {behind}") } else { String::new() };
-        Some(format!("n{id} {cpu:.0} % of a core, {memory}{lag}"))
+        Some(format!("{} {cpu:.0} % of a core, {memory}{lag}", run.label(id)))
     };
     let nodes: Vec<String> = run.node_ids().into_iter().filter_map(of_node).collect();
     let what = if has_log { ", memory and replication lag (log entries)" } else { " and memory" };
@@ -90,7 +90,7 @@ fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
 fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failover]) -> Drawing {
     let mut drawing = Drawing::new();
     let ids = run.node_ids();
-    let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
+    let names: Vec<String> = ids.iter().map(|id| super::lane::short_name(&run.label(*id))).collect();
     let legend: Vec<(Mark, Ink, &str)> = names
         .iter()
         .enumerate()

@@ -10,7 +10,7 @@ pub fn end(leader: u64, after: &[Event]) -> Option<f64> {
     let next = after.iter().position(|event| event.event == EventKind::Leader);
     let mut meanwhile = after[..next.unwrap_or(after.len())].iter().filter(|event| event.node == leader);
     while let Some(event) = meanwhile.next() {
-        let ends = FaultKind::named(&event.detail).is_some_and(|kind| kind.ends_tenure());
+        let ends = FaultKind::named(&event.detail).is_some_and(|kind| kind.properties().ends_tenure);
         let healed = |later: &Event| later.event == EventKind::Heal && later.fault == event.fault;
         let active = next.is_some() && !meanwhile.clone().any(healed);
         if event.event == EventKind::Fault && (ends || active) {

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use evaluation_analysis::{
     assessment::Assessment,
-    failover::{Failover, Unavailable, node_list, words},
+    failover::{Failover, Unavailable, words},
     series::BUCKET_S,
 };
 use evaluation_drawing::{
@@ -19,7 +19,7 @@ use evaluation_drawing::{
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::{
-    EventKind, FIRST_PEER,
+    EventKind, MemberKind,
     quantity::{thousands, time},
 };
 use loadgen_scenario::OutcomeKind;
@@ -145,12 +145,18 @@ fn anomaly_lanes(
     plot::heading(drawing, y + 36.0, &format!("Anomalies: {}", Vec::from_iter(names).join(", ")), &[]);
     let answers = Vec::from_iter(anomalies.iter().flat_map(evaluation_check::Located::answers));
     let mut top = y + 48.0;
-    for node in run.node_ids().into_iter().map(|id| format!("n{id}")) {
+    for id in run.node_ids() {
+        let node = format!("n{id}");
         let own = answers.iter().filter(|answer| answer.0 == node);
         let pixels: BTreeSet<u32> = own.map(|answer| x.at(answer.1).min(RIGHT - 2.0) as u32).collect();
         let plot = Plot { x, y: Scale::linear((0.0, 1.0), (top + LANE, top)) };
         plot::shade(drawing, &plot, &[], &assessment.failovers);
-        drawing.say(&node, (LEFT - 8.0, top + LANE / 2.0 + 4.0), Anchor::End, palette::QUIET);
+        drawing.say(
+            lane::short_name(&run.label(id)),
+            (LEFT - 8.0, top + LANE / 2.0 + 4.0),
+            Anchor::End,
+            palette::QUIET,
+        );
         for left in pixels.into_iter().map(f64::from) {
             drawing.rect(left, top + 3.0, left + 2.0, top + LANE - 3.0, ANOMALY);
         }
@@ -280,7 +286,8 @@ fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers:
     let nodes: &[u64] = if failovers.is_empty() { &[] } else { &ids };
     // After the nodes come the peers, database servers and services that a fault affected.
     let affected = failovers.iter().flat_map(|fault| fault.nodes.iter().copied());
-    let peers: BTreeSet<u64> = affected.filter(|id| *id >= FIRST_PEER && !ids.contains(id)).collect();
+    let peers: BTreeSet<u64> =
+        affected.filter(|id| MemberKind::of(*id) != MemberKind::Node && !ids.contains(id)).collect();
     let mut rows = Vec::new();
     for (place, id) in nodes.iter().chain(&peers).enumerate() {
         let own = failovers.iter().filter(|fault| fault.nodes.contains(id));
@@ -302,7 +309,7 @@ fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers:
         };
         let bars: Vec<Bar<'_>> = faults.into_iter().map(bar).collect();
         let look = Look { line: palette::node(place), bar: palette::FAULT, beside: palette::FAULT_TEXT };
-        lane::draw(drawing, top, &lane::short_name(&run.evidence.name(id)), look, &x, &bars);
+        lane::draw(drawing, top, &lane::short_name(&run.label(id)), look, &x, &bars);
     }
     if is_led {
         tenures(drawing, run, &ids, &plot, bottom - LANE);
@@ -328,7 +335,7 @@ fn tenures(drawing: &mut Drawing, run: &RunDirectory, ids: &[u64], plot: &Plot, 
         let place = ids.iter().position(|id| *id == event.node).unwrap_or(0);
         drawing.rect(left, lane + 3.0, right.max(left + 2.0), lane + LANE - 3.0, palette::node(place));
         let term = event.term.map_or_else(String::new, |term| format!(" · term {term}"));
-        let words = node_list(&[event.node]) + &term;
+        let words = run.label(event.node) + &term;
         let mut label = note(&words, ((left + right) / 2.0, middle + 4.0), Anchor::Middle, palette::PAPER);
         label.bold = true;
         let (begin, end) = label.extent();

@@ -17,8 +17,7 @@ fn invariants(check: HistoryCheck) -> String {
 
 pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
     if assessment.checks.is_empty() {
-        let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
-        return html! { @if !has_rules { p { "The answers were not checked." } } };
+        return html! {};
     }
     html! {
         div.wide tabindex="0" role="group" aria-label="Checks" { table {

@@ -11,7 +11,7 @@ use crate::{
 pub(super) fn environment(run: &RunDirectory) -> Markup {
     html! {
         dl { @for (name, value) in environment::facts(run) { dt { (name) } dd { (value) } } }
-        (nodes(run))
+        @if !run.scenario.cluster.is_running() { (nodes(run)) }
         (logs(run))
     }
 }
@@ -27,7 +27,7 @@ fn nodes(run: &RunDirectory) -> Markup {
                 @if columns.logs { th scope="col" { "log" } }
             } }
             tbody { @for node in &run.manifest.nodes { tr {
-                th scope="row" { "n" (node.id) }
+                th scope="row" { (run.label(node.id)) }
                 td { (node.client_address) }
                 @if columns.peers { td { (words::or_dash(node.peer_address.as_deref())) } }
                 @if columns.containers { td { code { (words::or_dash(node.container.as_deref())) } } }
@@ -54,7 +54,7 @@ fn logs(run: &RunDirectory) -> Markup {
         @for (node, tail) in tails.filter(|(_, tail)| !tail.lines.is_empty()) {
             details {
                 summary {
-                    "Log of n" (node) ", "
+                    "Log of " (run.label(*node)) ", "
                     @if tail.whole { "whole" } @else { "its last lines" }
                 }
                 pre.wrapped { (tail.lines.join("\n")) }

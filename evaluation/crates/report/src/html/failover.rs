@@ -25,15 +25,15 @@ const FEW_QUOTES: usize = 25;
 /// `near` are the close-ups of faults.
 pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Figure]) -> Markup {
     let failovers = &assessment.failovers;
+    // Without a leader, there is no election.
+    let first = usize::from(!run.scenario.cluster.names_leader());
     let each = format!("Each of the {} faults", failovers.len());
     html! {
-        @if failovers.is_empty() {
-            p { "No fault was injected during this run." }
-        } @else {
+        @if !failovers.is_empty() {
             @if let Some(note) = words::overload_note(assessment) { p { (note) } }
             (kinds(&assessment.kinds))
             (folded(failovers.len() > words::MANY_FAULTS, &each, &each_fault(run, failovers, near)))
-            dl.quiet { @for (term, meaning) in DEFINITIONS { dt { b { (term) } } dd { (meaning) } } }
+            dl.quiet { @for (term, meaning) in &DEFINITIONS[first..] { dt { b { (term) } } dd { (meaning) } } }
         }
     }
 }
@@ -62,7 +62,7 @@ const DEFINITIONS: [(&str, &str); 6] = [
     ),
     (
         "unanswered",
-        "Requests that failed, timed out or were shed until the cluster had recovered. This is not data loss, which \
+        "Requests that failed, timed out or were shed until the system had recovered. This is not data loss, which \
          the checks look for. In limits: lost_work.",
     ),
 ];
@@ -98,13 +98,14 @@ const COLUMNS: [&str; 8] =
     ["fault", "at", "healed at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
 
 fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Markup {
+    let has_leader = run.scenario.cluster.names_leader();
     html! {
             div.wide tabindex="0" role="group" aria-label="Faults" { table {
-                thead { tr { @for (place, name) in COLUMNS.into_iter().enumerate() {
+                thead { tr { @for (place, name) in COLUMNS.into_iter().filter(|name| has_leader || *name != "election").enumerate() {
                     th.n[place > 0] scope="col" { (name) }
                 } } }
                 @for (place, fault) in failovers.iter().enumerate() { tbody id={ "fault-" (place) } {
-                    (figures_of(fault, run.scenario.operation_names()))
+                    (figures_of(fault, run.scenario.operation_names(), has_leader))
                     @let quotes = quotes(run, fault, failovers.len());
                     (close_up(&quotes, near.iter().find(|figure| figure.name == format!("fault-{place}"))))
                 } }
@@ -125,7 +126,7 @@ fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> M
     }
 }
 
-fn figures_of(fault: &Failover, names: OperationNames) -> Markup {
+fn figures_of(fault: &Failover, names: OperationNames, has_leader: bool) -> Markup {
     html! { tr {
         th scope="row" { (words::fault_name(fault)) }
         td.n { (format!("{:.3} s", fault.injected_s)) }
@@ -133,7 +134,7 @@ fn figures_of(fault: &Failover, names: OperationNames) -> Markup {
             (words::healed(fault))
             @if let Some(caught_up) = words::caught_up(fault) { br; span.quiet { (caught_up) } }
         }
-        td.n { (words::elect(fault)) }
+        @if has_leader { td.n { (words::elect(fault)) } }
         td.n {
             b { (words::with_name(&fault.unavailable, names)) } br;
             span.quiet { (words::noise(&fault.unavailable)) }

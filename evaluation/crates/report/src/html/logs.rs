@@ -14,7 +14,7 @@ pub(super) fn quote(run: &RunDirectory, lines: &[&LogLine], most: usize, is_open
             details open[is_open] {
                 summary { "Node logs (seconds since the load began)" }
                 pre.wrapped { @for line in lines.iter().take(most) {
-                    (format!("{:9.3}  n{}  {}\n", line.at_s, line.node, line.text))
+                    (format!("{:9.3}  {}  {}\n", line.at_s, run.label(line.node), line.text))
                 } }
                 p.quiet {
                     @if lines.len() > most { (thousands((lines.len() - most) as u64)) " more lines are left out. " }

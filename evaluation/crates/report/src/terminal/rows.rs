@@ -8,16 +8,13 @@ use evaluation_analysis::{
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 use loadgen_record::{
-    properties::{Property, Source, Status},
+    properties::{Property, Status},
     quantity::{counted, thousands, time},
 };
 use loadgen_scenario::{HistoryCheck, OutcomeKind, custom::OperationNames};
 
 use super::Detail;
-use crate::{
-    traffic::{self, FlowFigures},
-    words,
-};
+use crate::{traffic, words};
 
 /// How many entries of a list a brief summary shows.
 const FEW: usize = 3;
@@ -42,8 +39,7 @@ pub(super) fn all(
         ("commands", Vec::from_iter(commands.clone())),
         ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
-        ("latency", latencies(assessment, names)),
-        ("flows", run.map(FlowFigures::all).iter().flatten().map(FlowFigures::line).collect()),
+        ("latency", vec![latency(&assessment.total)]),
         ("http", run.map(traffic::totals).unwrap_or_default()),
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
@@ -58,11 +54,9 @@ pub(super) fn all(
         ("warning", shorten(run.into_iter().flat_map(traffic::warnings), detail)),
         ("note", notes(assessment, failed)),
     ];
-    let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log)
-        || run.is_some_and(traffic::has_expectations);
     rows.retain(|(label, _)| match *label {
         "requests" | "latency" | "slowest" => commands.is_none(),
-        "checks" => !has_own_checks || !assessment.checks.is_empty(),
+        "checks" => traffic::is_unchecked(run, assessment) || !assessment.checks.is_empty(),
         _ => true,
     });
     rows
@@ -127,34 +121,14 @@ fn errors(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     shorten(entries, detail)
 }
 
-/// That of all requests, and of each named one if there are several.
-fn latencies(assessment: &Assessment, names: OperationNames) -> Vec<String> {
-    let busiest = crate::tables::busiest(assessment);
-    let others = assessment.by_operation.len() - busiest.len();
-    let others = (others > 0).then(|| format!("and {others} more in the report"));
-    let named: Vec<_> = names
-        .own()
-        .filter(|(kind, _)| busiest.contains(kind))
-        .filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?)))
-        .collect();
-    let each = named.iter().filter(|_| named.len() > 1).map(|(name, tally)| {
-        format!("{name} ({} of {} ok): {}", thousands(tally.ok), thousands(tally.offered), quantiles(tally))
-    });
-    let scope = if (1..assessment.total.offered).contains(&assessment.total.ok) {
-        " (successful requests only)"
-    } else {
-        ""
-    };
-    std::iter::once(quantiles(&assessment.total) + scope).chain(each).chain(others).collect()
-}
-
-fn quantiles(total: &Tally) -> String {
+fn latency(total: &Tally) -> String {
     let [Some(p50), Some(p99), Some(max)] =
         [0.5, 0.99, 1.0].map(|q| total.latencies.quantile_ms(q).map(time))
     else {
         return "no request succeeded".to_owned();
     };
-    format!("p50 {p50}, p99 {p99}, max {max}")
+    let scope = if total.ok < total.offered { " (successful requests only)" } else { "" };
+    format!("p50 {p50}, p99 {p99}, max {max}{scope}")
 }
 
 /// The slowest requests and their causes. A brief summary has one only if it may explain a missed limit.

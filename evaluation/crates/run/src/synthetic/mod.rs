@@ -105,7 +105,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             tls: true,
             limits: NodeLimits::default(),
             slow_disk: None,
-            policy: Default::default(),
+            policy: loadgen_scenario::Policy("health"),
             simulated_work: Duration::ZERO,
             coordinator: Default::default(),
             store: None,

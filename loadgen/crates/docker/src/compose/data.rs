@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::{
-    DriverError, FIRST_SERVICE,
+    DriverError, FIRST_SERVICE, MemberKind,
     compose::{MissingPart, Part},
     error::at_path,
     spec::DriverOptions,
@@ -75,7 +75,8 @@ pub(super) async fn prepare(
     for (id, target, is_wanted) in targets {
         let name = &target.name;
         // Disk faults choose among the nodes that have a disk.
-        let is_faulty = is_wanted && (id >= FIRST_SERVICE || !nodes_are_optional || has_disk(name));
+        let is_faulty =
+            is_wanted && (MemberKind::of(id) == MemberKind::Service || !nodes_are_optional || has_disk(name));
         if !is_faulty && !options.wipes {
             continue;
         }
@@ -112,7 +113,7 @@ pub(super) async fn missing_parts(
     {
         let name = &container.name;
         let mut lacks = |part, reason| missing.push(MissingPart { member, part, reason });
-        if member >= FIRST_SERVICE {
+        if MemberKind::of(member) == MemberKind::Service {
             if is_job(plan, name) {
                 lacks(Part::Process, "it is a job that ends before the load".to_owned());
             }

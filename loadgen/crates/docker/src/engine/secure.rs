@@ -86,10 +86,10 @@ mod tests {
 
     use bollard::container::AttachContainerResults;
     use futures_util::StreamExt as _;
-    use loadgen_drivers::credentials::Credentials;
+    use loadgen_veil::Credentials;
     use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-    use veil_crypto::identity::NODE_NAME;
     use veil_env::network::{BoxedStream, Listener, Tcp};
+    use veil_types::certificate::NODE_NAME;
 
     use super::*;
     use crate::engine::{REMOTE_TIMEOUT, Transport};

@@ -269,15 +269,18 @@ impl Processes {
         found.ok_or_else(|| LocalError::UnknownNode { node: id }.into())
     }
 
-    pub(crate) fn data_folders(&self) -> impl Iterator<Item = &Path> {
+    /// The folders with the nodes' data.
+    pub fn data_folders(&self) -> impl Iterator<Item = &Path> {
         self.nodes.iter().map(|node| &*node.folders.data)
     }
 
-    pub(crate) fn is_down(&self, node: NodeId) -> bool {
+    /// Whether the driver has ended a node's process.
+    pub fn is_down(&self, node: NodeId) -> bool {
         self.node(node).is_ok_and(|node| node.process.child.try_lock().is_ok_and(|child| child.is_none()))
     }
 
-    pub(crate) fn pid(&self, node: NodeId) -> Option<u32> {
+    /// The ID of a running node's process.
+    pub fn pid(&self, node: NodeId) -> Option<u32> {
         self.node(node).ok()?.process.child.try_lock().ok()?.as_ref()?.child.id()
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     resources::{self, Resources},
     statistics::milliseconds,
     table::{Sorter, Storage},
-    traffic::{Traffic, read_flows},
+    traffic::{self, read_flows},
 };
 
 /// The limits of a run. Those that need an analysis of its faults are not judged.
@@ -102,7 +102,7 @@ impl Judged {
         let limits = known.into_iter().map(|limit| resources.judge(limit).unwrap_or_else(|| judge(limit)));
         let mut limits = Vec::from_iter(limits);
         flows::excuse_lack_of_users(&mut limits, ended.rows(), scenario);
-        flows::excuse_unread(&mut limits, &Traffic::read(folder)?, scenario);
+        flows::excuse_unread(&mut limits, &traffic::read(folder)?, scenario);
         Ok(Self { limits, not_judged })
     }
 
@@ -178,8 +178,8 @@ limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ stead
         assert_eq!(judged.not_judged, ["max < 50ms @ steady", "fault[*].elect < 1s"]);
 
         // Its own timeouts explain errors, but no election.
-        let timings = vec![crate::traffic::Timing { unread: 1, ..Default::default() }];
-        Traffic::write(folder.path(), &[Traffic { timings, matches: Vec::new() }]).unwrap();
+        let timings = vec![traffic::Timing { unread: 1, ..Default::default() }];
+        traffic::write(folder.path(), &[traffic::Traffic { timings, matches: Vec::new() }]).unwrap();
         let judged = Judged::of(folder.path(), &scenario, &manifest).unwrap();
         assert_eq!(Vec::from_iter(judged.broken().map(|limit| &limit.text)), ["elections == 0"]);
         std::fs::remove_file(folder.path().join(file::TIMINGS)).unwrap();

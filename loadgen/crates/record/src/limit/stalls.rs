@@ -333,7 +333,7 @@ fn with_backlogs(stalls: &[Stall], operations: Rows<'_, Operation>) -> Spans {
 /// The times in which faults affected so many of the `voters` that the others could not serve, s.
 pub fn without_majority(events: &[Event], voters: u32) -> Vec<(f64, f64)> {
     let counts = |event: &&Event| {
-        let is_tolerable = FaultKind::named(&event.detail).is_some_and(|kind| kind.is_tolerable());
+        let is_tolerable = FaultKind::named(&event.detail).is_some_and(|kind| kind.properties().is_tolerable);
         event.node <= u64::from(voters) && !is_tolerable
     };
     // A node may have several faults at once.

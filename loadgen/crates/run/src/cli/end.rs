@@ -43,7 +43,7 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     }
     let statuses = loadgen_record::statuses::read(folder)?;
     loadgen_record::statuses::warning(&statuses).into_iter().for_each(console::aside);
-    loadgen_record::traffic::Traffic::read(folder)?.warnings().for_each(console::aside);
+    loadgen_record::traffic::read(folder)?.warnings().for_each(console::aside);
     let code = exit_code(&judged, manifest.complete && doubts.is_empty() && open.is_empty());
     if json {
         let told = serde_json::json!({

@@ -39,9 +39,9 @@ pub use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
 use loadgen_cluster::access::NodeAccess;
 use loadgen_console::{self as console, Verbosity, signals::Stops};
-use loadgen_drivers::{first_panic, in_simulation};
 use loadgen_record::{Manifest, file};
 use loadgen_scenario::{Driver, Scenario, ScenarioText, fault::table};
+use loadgen_veil::{first_panic, in_simulation};
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 use self::node::NodeCommand;

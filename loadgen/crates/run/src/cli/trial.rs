@@ -7,13 +7,13 @@ use std::{
 };
 
 use anyhow::Context as _;
+use loadgen_client::{Answered, Op, Turn, shown};
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_record::properties::Property;
 use loadgen_scenario::{
     Inventory, Scenario, ScenarioText,
     custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
 };
-use loadgen_systems::custom::{Answered, Op, Turn, shown};
 use loadgen_workload::standard;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};

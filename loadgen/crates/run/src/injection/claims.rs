@@ -32,15 +32,18 @@ pub(super) struct Footprint {
 impl Footprint {
     pub(super) fn of(number: usize, fault: &Fault) -> Self {
         let kind = &fault.kind;
-        let length =
-            if kind.heals_by_itself() { Duration::ZERO } else { fault.heal.unwrap_or(Duration::MAX) };
+        let length = if kind.properties().heals_by_itself {
+            Duration::ZERO
+        } else {
+            fault.heal.unwrap_or(Duration::MAX)
+        };
         Self {
             fault: number,
             name: kind.name(),
             capability: kind.capability(),
             process: kind.process_state(),
-            silences: kind.silences(),
-            restarts: kind.restarts_real_nodes() && !veil_env::executor::is_simulated(),
+            silences: kind.properties().silences,
+            restarts: kind.properties().restarts_real_nodes && !veil_env::executor::is_simulated(),
             planned: fault.at..fault.at.saturating_add(length),
             is_late: false,
         }

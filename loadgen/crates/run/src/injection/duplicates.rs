@@ -1,11 +1,11 @@
 //! Has the load generators send requests twice, and tells them of faults.
 
+use loadgen_client::Twice;
 use loadgen_cluster::{
     Cluster,
     evidence::{Observation, finding},
 };
 use loadgen_scenario::fault::{Duplicate, Effect, FaultFuture};
-use loadgen_systems::custom::Twice;
 use loadgen_workload::generator::{REPORT_PERIOD, feedback::Control};
 use tokio::{sync::mpsc, time::sleep};
 

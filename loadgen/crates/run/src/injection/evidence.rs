@@ -61,9 +61,9 @@ pub(crate) struct Recorder(Arc<Mutex<Vec<EvidenceRow>>>);
 impl Recorder {
     /// Starts to measure a fault that is about to be injected.
     pub(crate) async fn meter(&self, site: Site, definition: &dyn Definition) -> Meter {
-        let capability = definition.capability();
+        let capability = definition.properties().capability;
         let mut state = State::default();
-        let verb = match definition.process_state() {
+        let verb = match definition.properties().process_state {
             ProcessState::Paused => Some("paused"),
             ProcessState::Stopped => Some("stopped"),
             ProcessState::Killed => Some("killed"),
@@ -82,7 +82,7 @@ impl Recorder {
         let before = site.traffic().await;
         Meter {
             recorder: self.clone(),
-            kind: definition.name(),
+            kind: definition.properties().name,
             capability,
             site,
             before,

@@ -58,7 +58,9 @@ fn pause(cluster: &dyn Cluster) -> Duration {
 /// A client with its own connections.
 pub(super) fn connect(cluster: &dyn Cluster) -> Result<Client, FaultError> {
     let addresses = cluster.members().iter().map(|member| member.client.clone()).collect();
-    Client::new(cluster.network()?, addresses, 1).map_err(FaultError::NoAddress)
+    Client::new(cluster.network()?, addresses, 1).map_err(|error| {
+        loadgen_cluster::DriverError::new(format!("cannot check the health of the nodes: {error}")).into()
+    })
 }
 
 /// Asks all nodes for their states, with a time limit, until they are healthy.

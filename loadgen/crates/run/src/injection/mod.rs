@@ -223,7 +223,7 @@ impl Injector {
         let unable = missing.map(|missing| missing.member).collect();
         let mut choice = Choice {
             target,
-            topology: Topology::of(&*cluster),
+            topology: Topology { rejoin: Some(loadgen_veil::rejoin), ..Topology::of(&*cluster) },
             spared,
             unable,
             offset,
@@ -240,7 +240,7 @@ impl Injector {
         };
         self.triggers.claimed(number, claims.iter().map(|claim| claim.node).collect());
         let kind = fault.kind.clone();
-        let length = if kind.heals_by_itself() { Some(Duration::ZERO) } else { fault.heal };
+        let length = if kind.properties().heals_by_itself { Some(Duration::ZERO) } else { fault.heal };
         Injection {
             injector: &self,
             number,

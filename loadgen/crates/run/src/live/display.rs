@@ -8,10 +8,7 @@ use std::{
 use loadgen_console as console;
 use loadgen_scenario::OutcomeKind;
 
-use super::{
-    model::{Model, words},
-    screen::Screen,
-};
+use super::{model::Model, screen::Screen};
 
 /// The interval between lines.
 const LINE_PERIOD: Duration = Duration::from_secs(10);
@@ -59,7 +56,7 @@ impl Display {
         }
         // The screen shows faults as well, but these lines remain when it is closed.
         for event in model.faults.iter().skip(self.faults) {
-            console::aside(words(event, &model.planned));
+            console::aside(model.words(event));
         }
         self.faults = model.faults.len();
         // If the screen can no longer be drawn, continue with lines.
@@ -86,7 +83,7 @@ impl Model {
         let leader = match &self.now.leadership.leader {
             // The samples of other systems than Veil have no term, and the one here may only count their leaders.
             Some(leader) if self.nodes.values().all(|node| node.term == 0) => {
-                format!("; n{} leads", leader.id)
+                format!("; {} leads", self.label(leader.id))
             }
             Some(leader) => format!("; n{} leads term {}", leader.id, self.now.leadership.term),
             None if self.names_leader => "; no leader".to_owned(),

@@ -5,13 +5,13 @@ use std::{
     time::Duration,
 };
 
-use loadgen_cluster::{FIRST_SERVICE, process_name};
+use loadgen_cluster::{MemberKind, process_name};
 use loadgen_record::{
     Event, EventKind, NodeSample,
     interval::{Interval, Times},
     quantity,
 };
-use loadgen_scenario::{Arrival, Fault, Load, OutcomeKind, Scenario};
+use loadgen_scenario::{Arrival, Fault, Load, OperationId, OutcomeKind, Scenario};
 use loadgen_workload::generator::Counts;
 use veil_types::NodeId;
 use veil_wire::client::Leadership;
@@ -59,6 +59,10 @@ pub struct Model {
     pub(super) name: String,
     pub(super) load: Load,
     pub(super) names: loadgen_scenario::custom::OperationNames,
+    /// The operations in the order of their table, each with its limits.
+    pub(super) operations: Vec<(OperationId, String)>,
+    /// What the user calls the nodes that are Compose services.
+    labels: BTreeMap<NodeId, String>,
     /// Whether the run can tell which node leads.
     pub(super) names_leader: bool,
     /// The faults of the scenario, in order of time.
@@ -88,7 +92,18 @@ pub(super) struct Next<'a> {
 impl Model {
     /// A run that has not begun yet.
     pub fn new(name: impl Into<String>, scenario: &Scenario) -> Self {
+        let with_limits = |kind| {
+            let own = scenario.pass.limits.iter().filter(|limit| limit.operation == Some(kind));
+            let prefix = format!("{}.", scenario.operation_name(kind));
+            (
+                kind,
+                Vec::from_iter(own.map(|limit| limit.text.strip_prefix(&prefix).unwrap_or(&limit.text)))
+                    .join("; "),
+            )
+        };
         Self {
+            operations: scenario.operations_in_order().into_iter().map(with_limits).collect(),
+            labels: scenario.cluster.node_labels(),
             name: name.into(),
             load: scenario.load.clone(),
             names: scenario.operation_names(),
@@ -123,6 +138,21 @@ impl Model {
             self.terms.insert(seen.leadership.term);
         }
         self.now = seen;
+    }
+
+    /// What the user calls a node.
+    pub(super) fn label(&self, node: NodeId) -> String {
+        self.labels.get(&node).cloned().unwrap_or_else(|| process_name(node))
+    }
+
+    /// An event in words: `17.003 s  kill n1`.
+    pub(super) fn words(&self, event: &Event) -> String {
+        let name = match event.fault.and_then(|index| self.planned.get(index)) {
+            Some(fault) if MemberKind::of(event.node) == MemberKind::Service => fault.target.to_string(),
+            _ => self.label(event.node),
+        };
+        let healed = if event.event == EventKind::Heal { "healed: " } else { "" };
+        format!("{:.3} s  {healed}{} {name}", event.completed_s, event.detail)
     }
 
     /// The last complete second.
@@ -202,17 +232,7 @@ impl Second {
     }
 }
 
-/// An event in words: `17.003 s  kill n1`.
-pub(super) fn words(event: &Event, planned: &[Fault]) -> String {
-    let name = match event.fault.and_then(|index| planned.get(index)) {
-        Some(fault) if event.node >= FIRST_SERVICE => fault.target.to_string(),
-        _ => process_name(event.node),
-    };
-    let healed = if event.event == EventKind::Heal { "healed: " } else { "" };
-    format!("{:.3} s  {healed}{} {name}", event.completed_s, event.detail)
-}
-
 /// A time in the format of reports.
-fn short(time: Duration) -> String {
+pub(super) fn short(time: Duration) -> String {
     quantity::time(time.as_secs_f64() * 1e3)
 }

@@ -138,6 +138,28 @@ fn a_wide_terminal_has_nodes_beside_the_rates_and_a_small_one_loses_the_end() {
 }
 
 #[test]
+fn an_application_is_shown_under_its_own_names_and_without_the_columns_of_raft() {
+    let text = "version = 1
+        node = { compose = 'compose.yaml', services = ['app'], ports.http = 80 }
+        client.http = { search.request = 'GET /s', buy.request = 'GET /b' }
+        load.stages = [{ for = '9s', rate = 5 }]
+        pass.limits = ['buy.p99 < 1s']";
+    let mut model = Model::new("shop", &Scenario::parse(text, "test").unwrap());
+    assert!(!drawn(&model, 120, 24).contains("memory"));
+    let mut interval = Interval::default();
+    model.names.own().for_each(|(kind, _)| interval.end(kind, OutcomeKind::Ok, true, 2_000_000));
+    let (nodes, faults) = (vec![NodeSample { term: 0, ..node(1, 0.0) }], vec![event(EventKind::Fault, 0.0)]);
+    model.observe(Observation { interval, nodes, faults, ..Observation::default() });
+    let screen = drawn(&model, 120, 24);
+    let table = "search   1       0  2.0 ms  2.0 ms\nbuy      1       0  2.0 ms  2.0 ms  p99 < 1s\n";
+    assert!(
+        ["app     35 %    64 MB  kill", "kill app", table].iter().all(|part| screen.contains(part)),
+        "{screen}"
+    );
+    assert!(!["n1", "leader", "term"].iter().any(|part| screen.contains(part)), "{screen}");
+}
+
+#[test]
 fn a_healed_fault_affects_nobody_and_the_end_has_no_next_one() {
     let mut model = killed();
     assert_eq!(model.active(1), ["kill"]);

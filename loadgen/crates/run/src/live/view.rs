@@ -1,7 +1,8 @@
 //! Draws the run on a terminal.
 
-use loadgen_record::{EventKind, NodeSample};
-use loadgen_scenario::OutcomeKind;
+use loadgen_console::aligned;
+use loadgen_record::{EventKind, NodeSample, interval::Ended, quantity::thousands};
+use loadgen_scenario::{Member, OutcomeKind};
 use ratatui::{
     Frame,
     layout::{Constraint, Layout, Rect},
@@ -10,7 +11,7 @@ use ratatui::{
     widgets::{LineGauge, Paragraph, Sparkline},
 };
 
-use super::model::{Model, Next, Second, words};
+use super::model::{Model, Next, Second, short};
 
 /// From this number of columns on, nodes and faults are shown beside the rates.
 const WIDE: u16 = 100;
@@ -18,28 +19,29 @@ const WIDE: u16 = 100;
 const LABEL: u16 = 22;
 /// The number of faults that are shown, latest first.
 const FAULTS: usize = 4;
+/// The same for the most frequent errors, and for operations.
+const ERRORS: usize = 5;
+const OPERATIONS: usize = 40;
 
 impl Model {
     /// Draws everything for which there is room.
     pub(super) fn draw(&self, frame: &mut Frame<'_>) {
         let [head, body] = Layout::vertical([Constraint::Length(3), Constraint::Min(0)]).areas(frame.area());
         self.draw_head(frame, head);
-        let (rates, nodes, faults) = (6, 2 + self.nodes.len() as u16, self.faults().len() as u16 + 1);
-        let errors = Constraint::Min(0);
-        let [rates_area, nodes_area, faults_area, errors_area] = if body.width >= WIDE {
+        let mut system = paragraphs([self.nodes(), self.faults()]);
+        let [mut top, mut rest] = Layout::vertical([Constraint::Length(6), Constraint::Min(0)]).areas(body);
+        if body.width >= WIDE && !system.is_empty() {
+            [top, rest] =
+                Layout::vertical([Constraint::Length(6.max(system.len() as u16)), Constraint::Min(0)])
+                    .areas(body);
             let [left, right] =
-                Layout::horizontal([Constraint::Fill(1), Constraint::Fill(1)]).spacing(3).areas(body);
-            let [rates, errors] = Layout::vertical([Constraint::Length(rates), errors]).areas(left);
-            let [nodes, faults] = Layout::vertical([nodes, faults].map(Constraint::Length)).areas(right);
-            [rates, nodes, faults, errors]
-        } else {
-            let [rates, nodes, faults] = [rates, nodes, faults].map(Constraint::Length);
-            Layout::vertical([rates, nodes, faults, errors]).areas(body)
-        };
-        self.draw_rates(frame, rates_area);
-        frame.render_widget(Paragraph::new(self.nodes()), nodes_area);
-        frame.render_widget(Paragraph::new(self.faults()), faults_area);
-        frame.render_widget(Paragraph::new(self.errors()), errors_area);
+                Layout::horizontal([Constraint::Fill(1), Constraint::Fill(1)]).spacing(3).areas(top);
+            frame.render_widget(Paragraph::new(std::mem::take(&mut system)), right);
+            top = left;
+        }
+        self.draw_rates(frame, top);
+        system.extend(paragraphs([self.errors(), self.requests()]));
+        frame.render_widget(Paragraph::new(system), rest);
     }
 
     fn draw_head(&self, frame: &mut Frame<'_>, area: Rect) {
@@ -86,34 +88,55 @@ impl Model {
         frame.render_widget(Line::from(text), row);
     }
 
-    fn nodes(&self) -> Vec<Line<'static>> {
-        let head =
-            format!("{:<5}{:<10}{:>5}{:>8}{:>7}{:>9}", "node", "role", "term", "health", "cpu", "memory");
-        let rows = self.nodes.values().map(|node| self.node(node));
-        std::iter::once(Line::from(head.dim())).chain(rows).collect()
+    /// The figures of each operation so far.
+    fn requests(&self) -> Vec<Line<'static>> {
+        let mut rows = vec![["so far", "ok", "not ok", "p50", "p99", "limits"].map(str::to_owned)];
+        let has_ended = |kind| self.total.count(|ended| ended.kind == kind) > 0;
+        for (kind, limits) in self.operations.iter().filter(|(kind, _)| has_ended(*kind)).take(OPERATIONS) {
+            let is_ok = |ended: &Ended| ended.outcome == OutcomeKind::Ok;
+            let times = self.total.times_of(|ended| ended.kind == *kind && is_ok(ended));
+            let [ok, not_ok] =
+                [times.count(), self.total.count(|ended| ended.kind == *kind && !is_ok(ended))]
+                    .map(thousands);
+            let [p50, p99] = [0.5, 0.99].map(|q| times.quantile(q).map_or_else(|| "-".to_owned(), short));
+            rows.push([self.names.of(*kind).to_owned(), ok, not_ok, p50, p99, limits.clone()]);
+        }
+        let mut lines = aligned(&rows).into_iter();
+        titled(lines.next().unwrap_or_default(), lines.map(Line::from))
     }
 
-    fn node(&self, node: &NodeSample) -> Line<'static> {
-        let NodeSample { node: id, cpu_percent, memory_bytes, health_score, term, leader, .. } = node;
-        let mut spans = vec![Span::raw(format!("{:<5}", format!("n{id}")))];
-        if self.is_silent(node) {
-            let silent = self.now.at.as_secs_f64() - node.at_s;
-            spans.push(format!("{:<39}", format!("no answer for {silent:.0} s")).red());
-        } else {
-            let role = match leader {
-                Some(leader) if leader == id => "leader".green().bold(),
-                Some(_) => "follower".into(),
-                None => "no leader".yellow(),
-            };
-            let width = role.width();
-            spans.extend([role, " ".repeat(10_usize.saturating_sub(width)).into()]);
-            let memory = format!("{} MB", memory_bytes / 1_000_000);
-            spans.push(
-                format!("{term:>5}{health_score:>8.2}{:>7}{memory:>9}", format!("{cpu_percent:.0} %")).into(),
-            );
-        }
-        spans.push(format!("  {}", self.active(*id).join(", ")).red());
-        Line::from(spans)
+    /// The nodes that the run can measure, with the columns that their system has.
+    fn nodes(&self) -> Vec<Line<'static>> {
+        let width = self.nodes.keys().map(|id| self.label(*id).chars().count()).fold(4, usize::max);
+        let has_terms = self.nodes.values().any(|node| node.term > 0);
+        let role = if self.names_leader { "role      " } else { "" };
+        let columns = format!("{role}{}    cpu   memory", if has_terms { " term  health" } else { "" });
+        let rows = self.nodes.values().map(|node| {
+            let mut spans = vec![Span::raw(format!("{:width$} ", self.label(node.node)))];
+            if self.is_silent(node) {
+                let silence = format!("no answer for {:.0} s", self.now.at.as_secs_f64() - node.at_s);
+                spans.push(format!("{silence:0$}", columns.len()).red());
+            } else {
+                spans.extend(self.figures(node, has_terms));
+            }
+            spans.push(format!("  {}", self.active(node.node).join(", ")).red());
+            Line::from(spans)
+        });
+        titled(format!("{:width$} {columns}", ""), rows)
+    }
+
+    fn figures(&self, node: &NodeSample, has_terms: bool) -> impl Iterator<Item = Span<'static>> {
+        let NodeSample { cpu_percent, memory_bytes, health_score, term, .. } = node;
+        let leader =
+            if has_terms { node.leader } else { self.now.leadership.leader.as_ref().map(|leader| leader.id) };
+        let role = self.names_leader.then(|| match leader {
+            Some(leader) if leader == node.node => "leader    ".green().bold(),
+            Some(_) => "follower  ".into(),
+            None => "no leader ".yellow(),
+        });
+        let term = has_terms.then(|| format!("{term:>5}{health_score:>8.2}").into());
+        let usage = format!("{cpu_percent:>5.0} %{:>6} MB", memory_bytes / 1_000_000);
+        role.into_iter().chain(term).chain([usage.into()])
     }
 
     /// The last faults, and the next one.
@@ -121,14 +144,18 @@ impl Model {
         let shown = self.faults.iter().skip(self.faults.len().saturating_sub(FAULTS));
         let colour = |event: EventKind| if event == EventKind::Heal { Color::Green } else { Color::Red };
         let mut lines: Vec<_> = shown
-            .map(|event| Line::from(words(event, &self.planned)).style(Style::new().fg(colour(event.event))))
+            .map(|event| Line::from(self.words(event)).style(Style::new().fg(colour(event.event))))
             .collect();
         if let Some(Next { fault, wait }) = self.next_fault() {
             let when = match wait {
                 Some(wait) => format!("in {} s", wait.as_secs() + 1),
                 None => "as soon as possible".to_owned(),
             };
-            lines.push(Line::from(format!("next: {} of {} {when}", fault.kind.name(), fault.target)));
+            let target = match fault.target.members() {
+                [Member::Node(id)] => self.label(*id),
+                _ => fault.target.to_string(),
+            };
+            lines.push(Line::from(format!("next: {} of {target} {when}", fault.kind.name())));
         }
         lines
     }
@@ -137,7 +164,19 @@ impl Model {
         let mut errors: Vec<(&str, u64)> = self.total.errors.iter().collect();
         errors.sort_by_key(|(_, operations)| std::cmp::Reverse(*operations));
         let rows = errors.iter().map(|(reason, operations)| Line::from(format!("{operations:>7}  {reason}")));
-        let head = (!errors.is_empty()).then(|| Line::from("not answered".dim()));
-        head.into_iter().chain(rows).collect()
+        titled("not answered".to_owned(), rows.take(ERRORS))
     }
+}
+
+/// The rows under a head; nothing if there are none.
+fn titled(head: String, rows: impl ExactSizeIterator<Item = Line<'static>>) -> Vec<Line<'static>> {
+    (rows.len() > 0).then(|| Line::from(head.dim())).into_iter().chain(rows).collect()
+}
+
+/// Those that are not empty, each followed by a blank line.
+fn paragraphs(all: [Vec<Line<'static>>; 2]) -> Vec<Line<'static>> {
+    all.into_iter()
+        .filter(|lines| !lines.is_empty())
+        .flat_map(|lines| lines.into_iter().chain([Line::default()]))
+        .collect()
 }

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_cluster::{DriverError, FIRST_SERVICE, exec::Host};
+use loadgen_cluster::{DriverError, MemberKind, exec::Host};
 use loadgen_record::properties::Source;
 use loadgen_scenario::custom::Commands;
 use rand::{
@@ -70,7 +70,7 @@ pub(super) struct Command {
 impl Command {
     fn new(settings: &Commands, name: String, program: Program, host: Option<Host>, role: Role) -> Self {
         // A fault on a node also hits the commands in its container.
-        let is_exposed = host.as_ref().is_some_and(|host| host.id < FIRST_SERVICE);
+        let is_exposed = host.as_ref().is_some_and(|host| MemberKind::of(host.id) != MemberKind::Service);
         let may_fail =
             role != Role::Finally && (is_exposed || settings.may_fail.unwrap_or(Role::of(&name).is_none()));
         Self {
@@ -140,12 +140,12 @@ async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<
     if let Some(exec) = site.cluster.exec().filter(|_| host.is_some() || settings.folder.is_none()) {
         let mut hosts = host.map_or_else(|| exec.hosts(), |host| vec![host]);
         // Nodes may share their image with the tests.
-        hosts.sort_by_key(|host| host.id < FIRST_SERVICE);
+        hosts.sort_by_key(|host| MemberKind::of(host.id) != MemberKind::Service);
         for host in hosts {
             for path in exec.executables(host.id, &folder.to_string_lossy()).await? {
                 // The choice would exempt one of them from faults.
                 if let Some(first) = files.entry(path).or_insert_with(|| Some(host.clone()))
-                    && host.id >= FIRST_SERVICE
+                    && MemberKind::of(host.id) == MemberKind::Service
                     && first.service != host.service
                 {
                     return Err(DriverError::new(format!(

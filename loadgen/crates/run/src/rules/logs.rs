@@ -167,7 +167,9 @@ impl Search<'_> {
             || earlier.any(|fault| {
                 FaultKind::named(&fault.injection.detail).is_some_and(|kind| match kind.process_state() {
                     ProcessState::Unstable => {
-                        kind.destroys_data() || at_s <= fault.healed_s + AFTERMATH_S || names(&DISK_ERRORS)
+                        kind.properties().destroys_data
+                            || at_s <= fault.healed_s + AFTERMATH_S
+                            || names(&DISK_ERRORS)
                     }
                     // In a power cut, a process may outlive its disk for a moment.
                     _ => at_s <= fault.healed_s && names(&DISK_ERRORS),

@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use loadgen_client::Leaders;
 use loadgen_cluster::{
     Cluster, DriverError,
     exec::{Exec, Host, Invocation, Sink, Stream},
@@ -21,7 +22,6 @@ use loadgen_cluster::{
 };
 use loadgen_record::properties::{Ending, Execution, Source};
 use loadgen_scenario::custom::{Custom, Route, Secrets, Template, render_command};
-use loadgen_systems::custom::Leaders;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use tokio::{
@@ -121,7 +121,7 @@ impl Site {
         let leader = self.leaders.as_ref().map(|leaders| leaders.leader().unwrap_or_default());
         let node = leader.filter(|_| self.custom.client.route == Route::Leader).unwrap_or_default();
         let mut context = self.custom.action_context(&self.nodes, node, leader);
-        context["run"] = loadgen_systems::custom::run_id(&self.folder.join("nodes")).into();
+        context["run"] = loadgen_client::run_id(&self.folder.join("nodes")).into();
         context
     }
 

@@ -3,9 +3,10 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::{DriverError, StartOptions};
+use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, StageSample};
 use loadgen_scenario::{Distance, Scenario, Stage};
+use loadgen_veil::{StartOptions, settings};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader_within};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
@@ -27,7 +28,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// them like real nodes: a node that is behind would otherwise always get a snapshot, and never a long log.
 fn snapshot_spacing(scenario: &Scenario) -> u64 {
     let mut lasting = scenario.faults.iter().filter(|fault| fault.heal.is_none());
-    let stays_slow = lasting.any(|fault| fault.kind.limits_bandwidth());
+    let stays_slow = lasting.any(|fault| fault.kind.properties().limits_bandwidth);
     if stays_slow && scenario.seed % 2 == 1 {
         return u64::MAX;
     }
@@ -64,7 +65,7 @@ impl SystemUnderTest for Veil {
                 program: program.clone(),
                 raft: RaftConfig::default(),
                 sealing: SealingConfig {
-                    policy: wanted.policy,
+                    policy: settings::policy(wanted.policy),
                     simulated_work: wanted.simulated_work,
                     ..SealingConfig::default()
                 },
@@ -74,7 +75,7 @@ impl SystemUnderTest for Veil {
                 tls: wanted.tls,
                 limits: wanted.limits,
                 slow_disk: wanted.slow_disk,
-                coordinator: wanted.coordinator,
+                coordinator: settings::coordinator(wanted.coordinator),
                 store,
                 keep_data: retention.keeps(),
             };

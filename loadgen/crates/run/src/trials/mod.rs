@@ -343,7 +343,8 @@ impl Trials<'_> {
     /// How long the system gets to recover from the last trial. Retries back off for about as long as that has lasted.
     fn limit(&self, course: &Course) -> Duration {
         let timeouts = course.injected.events.iter().filter_map(|event| {
-            let timeout = course.scenario.faults.get(event.fault?)?.kind.dead_connection_timeout()?;
+            let timeout =
+                course.scenario.faults.get(event.fault?)?.kind.properties().dead_connection_timeout?;
             (Duration::from_secs_f64(event.completed_s) + timeout).checked_sub(self.start.elapsed())
         });
         let lasted_s = course.trials.last().map_or(0.0, |last| last.healed_s - last.began_s);

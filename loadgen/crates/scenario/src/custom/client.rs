@@ -192,7 +192,13 @@ impl Client {
                 if model == Model::Load && weights.iter().all(|(_, weight)| *weight == 0) {
                     return Err(http.invalid("has no request for the load", "one with a weight above 0"));
                 }
-                named = (is_named || !flows.is_empty()).then(|| NamedRequests::new(weights));
+                let mut written = Vec::new();
+                for table in keys.flows().iter().chain([&http]) {
+                    written
+                        .extend(table.entries("a table")?.iter().map(|item| item.name_in(table).to_owned()));
+                }
+                named = (is_named || !flows.is_empty())
+                    .then(|| NamedRequests { written, ..NamedRequests::new(weights) });
                 let [has_setup, has_status] = ["setup", "status"].map(has);
                 (Driving::Http(requests), has_setup, has_status)
             }

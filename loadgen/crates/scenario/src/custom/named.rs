@@ -75,7 +75,9 @@ impl OperationNames {
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NamedRequests {
-    names: &'static [&'static str],
+    pub(super) names: &'static [&'static str],
+    /// The names of the flows and requests, as the file orders them.
+    pub(crate) written: Vec<String>,
     /// The requests of each operation, with their weights. Only [`legacy`](crate::legacy) gives one several.
     pub by_operation: BTreeMap<OperationId, Vec<Weighted>>,
 }
@@ -92,7 +94,11 @@ impl NamedRequests {
     /// Makes an operation of each named group.
     pub(crate) fn grouped(groups: impl Iterator<Item = (&'static str, Vec<Weighted>)>) -> Self {
         let (names, groups): (Vec<_>, Vec<_>) = groups.unzip();
-        Self { names: intern_all(names), by_operation: (0..).map(OperationId::own).zip(groups).collect() }
+        Self {
+            names: intern_all(names),
+            written: Vec::new(),
+            by_operation: (0..).map(OperationId::own).zip(groups).collect(),
+        }
     }
 
     /// The default weight of each operation.

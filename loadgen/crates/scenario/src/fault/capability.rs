@@ -169,7 +169,7 @@ impl Capability {
     }
 
     /// The limit that has to be set for it: what is wrong, and what is expected.
-    pub(crate) fn missing_limit(self, limits: &NodeLimits) -> Option<(&'static str, &'static str)> {
+    pub fn missing_limit(self, limits: &NodeLimits) -> Option<(&'static str, &'static str)> {
         (self == Self::DiskSpace && limits.disk_bytes.is_none()).then_some((
             "fills a disk of limited size, and there is no limit",
             "disk = \"64MiB\" or another size in [cluster]",

@@ -15,31 +15,26 @@ pub trait Effect: Send + Sync {
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a>;
 
     /// Heals the fault while another one has the node down, and is about to start it.
-    #[doc(hidden)]
     fn heal_while_down<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         self.heal(cluster)
     }
 
     /// The first step of a fault that hits its nodes at one instant. All take it before any is injected.
-    #[doc(hidden)]
     fn arm<'a>(&'a self, _: &'a dyn Cluster) -> FaultFuture<'a> {
         Box::pin(async { Ok(()) })
     }
 
     /// The last step of an injection, even of one that has failed. Clients cannot notice it, so it is not timed.
-    #[doc(hidden)]
     fn complete<'a>(&'a self, _: &'a dyn Cluster) -> FaultFuture<'a> {
         Box::pin(async { Ok(()) })
     }
 
     /// What it has done. The run asks once, after the heal.
-    #[doc(hidden)]
     fn take_observations(&self) -> Vec<Observation> {
         Vec::new()
     }
 
     /// The links that it disturbs.
-    #[doc(hidden)]
     fn links(&self) -> Vec<DirectedLink> {
         Vec::new()
     }

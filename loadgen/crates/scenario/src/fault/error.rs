@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::DriverError;
-use veil_client::ClientError;
 use veil_types::NodeId;
 
 /// An action of a fault. It completes when the effect has occurred.
@@ -40,9 +39,6 @@ pub enum FaultError {
         /// The node whose machine was to be broken.
         node: NodeId,
     },
-    /// The client that checks the nodes' health could not be created.
-    #[error("cannot check the health of the nodes: {0}")]
-    NoAddress(#[source] ClientError),
     /// The other nodes could not remove the node, or add it again.
     #[error("node n{node} cannot be replaced: cannot {what}: {source}")]
     Membership {
@@ -51,7 +47,7 @@ pub enum FaultError {
         /// The step that failed.
         what: &'static str,
         /// The answer of the others.
-        source: ClientError,
+        source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// A link that should be cut is not.
     #[error("the link from n{from} to n{to} is cut, but a connection still came through")]

@@ -10,8 +10,8 @@ use loadgen_calls::control::Action;
 use veil_types::NodeId;
 
 use super::{
-    BreakCall, Capability, CrashPoint, Definition, Effect, FaultKey, Kill, Pause, PowerCut, Settings, Stop,
-    Topology, ends::Ends, on_request, usual,
+    BreakCall, Capability, CrashPoint, Definition, Effect, FaultKey, ProcessState, Properties, Settings,
+    Site, Topology, ends::Ends, on_request, usual,
 };
 use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
@@ -39,28 +39,44 @@ impl<T: Definition + Any + Clone + PartialEq> Value for T {
 #[derive(Debug)]
 pub struct FaultKind(Box<dyn Value>, Ends, CrashPoint);
 
-/// The methods of [`Definition`] that the keys `with` and `before` change. Several faults share these, and their released
-/// types have no room for them.
+/// Adds the keys `with` and `before`. Several faults share these, and their released types have no room for them.
 impl FaultKind {
-    /// See [`Definition::effect_in`].
+    /// See [`Definition::properties`].
+    pub fn properties(&self) -> Properties {
+        let mut all = self.0.properties();
+        all.is_local_outage &= !self.1.is_given();
+        all.suits_peers &= self.1.members().next().is_none() && self.2.before.is_none();
+        all
+    }
+
+    /// See [`Properties::name`].
+    pub fn name(&self) -> &'static str {
+        self.0.properties().name
+    }
+
+    /// See [`Properties::capability`].
+    pub fn capability(&self) -> Capability {
+        self.0.properties().capability
+    }
+
+    /// See [`Properties::process_state`].
+    pub fn process_state(&self) -> ProcessState {
+        self.0.properties().process_state
+    }
+
+    /// The effect on one of its targets.
     pub fn effect_in(&self, topology: &Topology, node: NodeId) -> Box<dyn Effect> {
-        let narrowed = self.0.effect_between(node, &self.1.ids(topology)).filter(|_| self.1.is_given());
-        narrowed.unwrap_or_else(|| self.0.effect_in(topology, node))
+        self.0.effect(&Site { node, topology, with: self.1.is_given().then(|| self.1.ids(topology)) })
+    }
+
+    /// The same in a cluster without services.
+    pub(crate) fn effect_among(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        self.effect_in(&Topology { nodes: nodes.to_vec(), ..Topology::default() }, node)
     }
 
     /// See [`Definition::names`].
     pub fn names_of_members(&self) -> Vec<&str> {
         self.0.names().into_iter().chain(self.1.members()).collect()
-    }
-
-    /// See [`Definition::is_local_outage`].
-    pub fn is_local_outage(&self) -> bool {
-        self.0.is_local_outage() && !self.1.is_given()
-    }
-
-    /// See [`Definition::suits_peers`].
-    pub fn suits_peers(&self) -> bool {
-        self.0.suits_peers() && self.1.members().next().is_none() && self.2.before.is_none()
     }
 
     /// The capability that its target must offer. A crash point takes the faulty disk, even for a `kill`.
@@ -79,22 +95,17 @@ impl FaultKind {
 
     /// The same fault at this crash point; `None` if it takes none.
     pub fn at_crash_point(&self, point: CrashPoint) -> Option<Self> {
-        let takes_it = if point.call().is_some() { self.waits_for_calls() } else { self.waits_for_files() };
+        let takes_it = if point.call().is_some() {
+            self.properties().waits_for_calls
+        } else {
+            self.properties().waits_for_files
+        };
         takes_it.then(|| Self(self.0.boxed(), self.1.clone(), point))
-    }
-
-    fn waits_for_calls(&self) -> bool {
-        self.capability() == Capability::Calls
-            || [Kill.name(), Stop.name(), Pause.name()].contains(&self.name())
     }
 
     /// Whether it answers a call in the callee's place.
     pub fn rejects_call(&self) -> bool {
         matches!(self.downcast(), Some(BreakCall { action: Action::Reject(_), .. }))
-    }
-
-    fn waits_for_files(&self) -> bool {
-        self.downcast::<Kill>().is_some() || self.downcast::<PowerCut>().is_some()
     }
 
     pub(crate) fn resolve(&mut self, cluster: &Cluster) -> Result<(), (String, String)> {
@@ -108,19 +119,15 @@ impl FaultKind {
     }
 
     pub(crate) fn settings(&mut self) -> Settings<'_> {
-        self.keys().into_iter().map(|FaultKey { key, setting }| (key.name, setting)).collect()
+        super::settings(self.keys())
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
-        let (takes_ends, files, calls) = (self.takes_ends(), self.waits_for_files(), self.waits_for_calls());
+        let Properties { takes_ends, waits_for_files, waits_for_calls, .. } = self.properties();
         let mut keys = self.0.keys();
         keys.extend(takes_ends.then(|| self.1.key()));
-        keys.extend(self.2.keys(files, calls));
+        keys.extend(self.2.keys(waits_for_files, waits_for_calls));
         keys
-    }
-
-    fn takes_ends(&self) -> bool {
-        self.0.effect_between(1, &[]).is_some()
     }
 }
 
@@ -135,15 +142,9 @@ impl FaultKind {
         (&*self.0 as &dyn Any).downcast_ref()
     }
 
-    /// How long after the fault its connections may stay dead, if only a timeout reveals them.
-    pub fn dead_connection_timeout(&self) -> Option<std::time::Duration> {
-        let is_silent = self.downcast::<super::DropConnections>().is_some_and(|drop| !drop.reset);
-        is_silent.then_some(std::time::Duration::from_secs(60))
-    }
-
     /// Whether its heal starts a new process.
     pub fn ends_process(&self) -> bool {
-        matches!(self.process_state(), super::ProcessState::Killed | super::ProcessState::Stopped)
+        matches!(self.process_state(), ProcessState::Killed | ProcessState::Stopped)
     }
 
     /// The fault of that name, with its default settings.
@@ -179,25 +180,27 @@ impl FaultKind {
     /// Whether it can be injected into a Compose service that is not a node.
     pub(crate) fn suits_services(&self) -> bool {
         !matches!(self.capability(), Capability::Programs | Capability::Command | Capability::Requests)
-            && !self.has_one_target()
+            && !self.properties().has_one_target
     }
 
     /// Whether it only acts on links between members.
     pub(crate) fn needs_second_member(&self) -> bool {
         self.capability() == Capability::Network
-            && (self.least_nodes() > 1 || self.effect(&[1], 1).links().is_empty())
+            && (self.properties().least_nodes > 1 || self.effect_among(&[1], 1).links().is_empty())
     }
 
     /// Why no driver can inject it into this cluster: what is wrong, and what is expected.
     pub(crate) fn obstacle(&self, cluster: &Cluster) -> Option<(&'static str, String)> {
-        let least = match self.least_nodes() {
-            2 if SystemProperties::of(cluster.system).needs_odd_size && self.has_one_target() => 3,
+        let least = match self.properties().least_nodes {
+            2 if SystemProperties::of(cluster.system).needs_odd_size && self.properties().has_one_target => 3,
             least => least,
         };
         if cluster.nodes < least && !cluster.is_running() {
             return Some(("needs other nodes", format!("cluster.nodes to be at least {least}")));
         }
-        if cluster.workers > 0 && (self.has_one_target() || self.own_targets(cluster.nodes).is_some()) {
+        if cluster.workers > 0
+            && (self.properties().has_one_target || self.own_targets(cluster.nodes).is_some())
+        {
             return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
         }
         let missing = |kind: &Self| kind.requirement().missing_for(cluster.node_kind());
@@ -222,15 +225,19 @@ impl FaultKind {
         if self.2.before.is_some() && cluster.driver == Driver::Simulated {
             return Some("the key before needs real nodes");
         }
-        if self.lacks(&cluster.limits).is_some() && !capability.needs_mount(cluster) {
+        if self.capability().missing_limit(&cluster.limits).is_some() && !capability.needs_mount(cluster) {
             return Some(
                 "it fills a disk of limited size; set disk = \"64MiB\" or another size in [cluster]",
             );
         }
-        self.not_simulated(cluster.nodes)
+        let properties = self.properties();
+        let is_irreplaceable = properties.destroys_data && cluster.nodes < 3;
+        properties
+            .not_simulated
+            .or(is_irreplaceable.then_some("it replaces the node, so cluster.nodes must be at least 3"))
             .filter(|_| cluster.driver == Driver::Simulated)
             .or(capability.missing_with(cluster.driver, cluster.node_kind()))
-            .or(self.unavailable(cluster.driver))
+            .or(properties.unavailable(cluster.driver))
     }
 }
 

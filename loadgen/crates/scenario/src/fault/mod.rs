@@ -13,6 +13,7 @@ mod kind;
 mod links;
 mod machines;
 mod nodes;
+mod properties;
 mod setting;
 pub mod table;
 #[cfg(test)]
@@ -26,15 +27,16 @@ pub use self::{
     call_point::{CLIENTS, CallName, CallPoint},
     capability::Capability,
     crash_point::CrashPoint,
-    definition::{Definition, ProcessState},
+    definition::Definition,
     effect::{Effect, Healthy},
     error::{FaultError, FaultFuture},
     kind::FaultKind,
     links::{break_call::BreakCall, flapping::Period, link::Reach, one_way::Direction},
     machines::{clock::Speed, disk_hang::Stall},
     nodes::throttle::Share,
-    setting::{Cut, Dice, FaultKey, Setting, Settings},
-    topology::Topology,
+    properties::{ProcessState, Properties},
+    setting::{Cut, Dice, FaultKey, Setting, Settings, settings},
+    topology::{Rejoin, Site, Topology},
 };
 
 /// Exports faults, and defines functions that list them with their default settings.

@@ -13,6 +13,11 @@ use crate::{
 /// The settings of a fault with their keys.
 pub type Settings<'a> = Vec<(&'static str, Box<dyn Setting + 'a>)>;
 
+/// The settings of these keys.
+pub fn settings(keys: Vec<FaultKey<'_>>) -> Settings<'_> {
+    keys.into_iter().map(|FaultKey { key, setting }| (key.name, setting)).collect()
+}
+
 /// A setting of a fault: how scenarios write its value, and how chaos draws one.
 pub trait Setting {
     /// Takes the value from a scenario.

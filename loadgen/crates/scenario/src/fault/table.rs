@@ -55,8 +55,9 @@ impl Row {
     pub fn restrictions(&self) -> Vec<String> {
         let Some(kind) = FaultKind::named(self.name) else { return Vec::new() };
         let mut all = Vec::from_iter(kind.capability().restriction().map(str::to_owned));
-        if kind.least_nodes() > 1 && kind.own_targets(1).is_none_or(|members| !members.is_empty()) {
-            all.push(format!("needs {} nodes", kind.least_nodes()));
+        if kind.properties().least_nodes > 1 && kind.own_targets(1).is_none_or(|members| !members.is_empty())
+        {
+            all.push(format!("needs {} nodes", kind.properties().least_nodes));
         } else if kind.needs_second_member() {
             all.push("needs a second node or service".to_owned());
         }
@@ -71,17 +72,18 @@ impl Row {
 }
 
 fn missing(kind: &FaultKind, driver: Driver, nodes: NodeKind) -> Option<&'static str> {
-    let not_simulated = kind.not_simulated(u32::MAX).filter(|_| driver == Driver::Simulated);
+    let not_simulated = kind.properties().not_simulated.filter(|_| driver == Driver::Simulated);
     not_simulated.or(kind.capability().missing_with(driver, nodes))
 }
 
 fn row(kind: &FaultKind) -> Row {
     let missing = |driver| missing(kind, driver, kind.capability().typical_nodes());
     let available = |driver: &Driver| missing(*driver).is_none();
-    let reason = |driver: Driver| Some((driver.name(), missing(driver).or(kind.partly_unavailable(driver))?));
+    let partly = |driver| kind.properties().partly_only_simulated.filter(|_| driver != Driver::Simulated);
+    let reason = |driver: Driver| Some((driver.name(), missing(driver).or(partly(driver))?));
     Row {
         name: kind.name(),
-        does: kind.about(),
+        does: kind.properties().about,
         settings: kind.setting_keys(),
         drivers: Driver::ALL.into_iter().filter(available).map(Driver::name).collect(),
         unavailable: Driver::ALL.into_iter().filter_map(reason).collect(),

@@ -3,16 +3,38 @@
 use loadgen_cluster::{Cluster, process_name};
 use veil_types::NodeId;
 
+use super::FaultFuture;
 use crate::member::SERVICE_PREFIX;
 
+/// Starts a node whose data was deleted, and has the others take it in.
+pub type Rejoin = for<'a> fn(&'a dyn Cluster, NodeId) -> FaultFuture<'a>;
+
+/// Where a fault acts.
+pub struct Site<'a> {
+    /// Its target.
+    pub node: NodeId,
+    /// The cluster.
+    pub topology: &'a Topology,
+    /// The other ends of the links to which the key `with` limits it. They may include the clients.
+    pub with: Option<Vec<NodeId>>,
+}
+
+impl Site<'_> {
+    /// The members whose links to the target it may change.
+    pub fn members(&self) -> Vec<NodeId> {
+        self.with.clone().unwrap_or_else(|| self.topology.all())
+    }
+}
+
 /// Everything in a cluster that has links.
-#[doc(hidden)]
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Topology {
     /// The nodes, in order.
     pub nodes: Vec<NodeId>,
     /// The other containers of a Compose project. Replicas have the same name.
     pub services: Vec<(NodeId, String)>,
+    /// How an empty node becomes a member again, if the cluster has no operator.
+    pub rejoin: Option<Rejoin>,
 }
 
 impl Topology {
@@ -21,6 +43,7 @@ impl Topology {
         Self {
             nodes: cluster.members().iter().map(|member| member.id).collect(),
             services: cluster.services(),
+            rejoin: None,
         }
     }
 

@@ -2,15 +2,16 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfig};
-use veil_election::{Detection, Strategy, balance::PolicyName};
+use humantime::format_duration;
+use veil_types::settings::{Detection, ElectionTiming, MAX_ADDED_DELAY, invalid_timeout};
 
 use super::{
     hosts::{HostKeys, hosts},
     system,
 };
 use crate::{
-    Cluster, Database, Distance, Driver, Host, NodeLimits, NodePrograms, SlowDisk, System, SystemProperties,
+    Cluster, Coordinator, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy, SlowDisk,
+    System, SystemProperties,
     custom::{Custom, Source},
     document::{Invalid, Item, Section, one_of, size},
     keys::{
@@ -60,13 +61,13 @@ table! {
         /// one node whose disk is slow
         slow_disk = subtable("slow_disk").only_for(VeilNodes) => cluster.slow_disk.map(SlowDiskKeys::write);
         /// how a [worker](../internals/workers.md#policies) is chosen
-        policy: PolicyName = choice(&PolicyName::ALL, PolicyName::name).or_omitted("health").only_for(VeilNodes)
+        policy: Policy = choice(&Policy::ALL, Policy::name).or_omitted("health").only_for(VeilNodes)
             => cluster.policy.name();
         /// [added to each seal](../internals/workers.md#experiments), at most 10 s
         simulated_work: Duration = text().read(simulated_work).or_omitted("0s").only_for(VeilNodes)
             => cluster.simulated_work;
         /// a [strategy](../internals/coordinators.md), or a table
-        coordinator: CoordinatorConfig =
+        coordinator: Coordinator =
             either(strategy(), subtable("coordinator")).read(coordinator).or("raft").only_for(VeilNodes)
             => Some(&cluster.coordinator).filter(|own| **own != Default::default()).map(CoordinatorKeys::write);
         /// keep the log [in a database](../operating/sql-store.md#experiments). With processes, without `slow_disk`
@@ -94,17 +95,17 @@ table! {
 }
 
 table! {
-    CoordinatorKeys "coordinator" "`cluster.coordinator`" write(config: &CoordinatorConfig) {
+    CoordinatorKeys "coordinator" "`cluster.coordinator`" write(config: &Coordinator) {
         /// all keys are [those of `node.toml`](node-configuration.md#coordinator)
-        strategy: Strategy = strategy().required("strategy = \"load_bully\" or another one") => config.strategy.name();
+        strategy: &'static str = strategy().required("strategy = \"load_bully\" or another one") => config.strategy;
         /// how a failure is noticed
         detect: Option<Detection> = choice(&Detection::ALL, Detection::name).optional() => config.detect.name();
         /// the interval of heartbeats
-        heartbeat: Option<Duration> = positive_duration().optional() => config.heartbeat;
+        heartbeat: Option<Duration> = positive_duration().optional() => config.timing.heartbeat;
         /// the silence that counts as a failure
-        failure_timeout: Option<Duration> = positive_duration().optional() => config.failure_timeout;
+        failure_timeout: Option<Duration> = positive_duration().optional() => config.timing.failure_timeout;
         /// how long an election waits for answers
-        answer_timeout: Option<Duration> = positive_duration().optional() => config.answer_timeout;
+        answer_timeout: Option<Duration> = positive_duration().optional() => config.timing.answer_timeout;
     }
 }
 
@@ -178,34 +179,28 @@ fn store(item: &Item, driver: Driver, cluster: &Section) -> Result<Database, Inv
 }
 
 fn simulated_work(item: &Item) -> Result<Duration, Invalid> {
-    item.at_most(SealingConfig::MAX_SIMULATED_WORK, item.duration()?)
+    item.at_most(MAX_ADDED_DELAY, item.duration()?)
 }
 
-fn strategy() -> Format<Strategy> {
-    choice(&Strategy::ALL, Strategy::name)
+fn strategy() -> Format<&'static str> {
+    choice(&Coordinator::STRATEGIES, |name| name)
 }
 
 /// The name of a strategy, or a table with its timeouts.
-fn coordinator(item: &Item) -> Result<CoordinatorConfig, Invalid> {
+fn coordinator(item: &Item) -> Result<Coordinator, Invalid> {
     if item.is_string() {
-        return (strategy().read)(item).map(CoordinatorConfig::of);
+        return Ok(Coordinator { strategy: (strategy().read)(item)?, ..Coordinator::default() });
     }
-    let keys = CoordinatorKeys::of(item)?;
-    let default = CoordinatorConfig::of(keys.strategy()?);
-    let config = CoordinatorConfig {
-        strategy: default.strategy,
-        detect: keys.detect()?.unwrap_or(default.detect),
+    let (keys, default) = (CoordinatorKeys::of(item)?, ElectionTiming::default());
+    let (strategy, detect) = (keys.strategy()?, keys.detect()?.unwrap_or_default());
+    let timing = ElectionTiming {
         heartbeat: keys.heartbeat()?.unwrap_or(default.heartbeat),
         failure_timeout: keys.failure_timeout()?.unwrap_or(default.failure_timeout),
         answer_timeout: keys.answer_timeout()?.unwrap_or(default.answer_timeout),
     };
-    match config.check() {
-        Ok(()) => Ok(config),
-        Err(ConfigError::Value { field, value, expected }) => {
-            Err(item.invalid(format_args!("{field} is {value}"), expected))
-        }
-        Err(error) => Err(item.invalid(error, "timeouts that a node takes")),
-    }
+    invalid_timeout(timing).map_or(Ok(Coordinator { strategy, detect, timing }), |(key, value, expected)| {
+        Err(item.invalid(format_args!("{key} is {}", format_duration(value)), expected))
+    })
 }
 
 fn slow_disk(item: &Item, nodes: u32) -> Result<SlowDisk, Invalid> {
@@ -215,7 +210,7 @@ fn slow_disk(item: &Item, nodes: u32) -> Result<SlowDisk, Invalid> {
 }
 
 fn sync_delay(item: &Item) -> Result<Duration, Invalid> {
-    item.at_most(ExperimentConfig::MAX_SYNC_DELAY, item.duration_above_zero()?)
+    item.at_most(MAX_ADDED_DELAY, item.duration_above_zero()?)
 }
 
 fn cpus(item: &Item) -> Result<f64, Invalid> {

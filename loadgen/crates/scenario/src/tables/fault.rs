@@ -146,7 +146,7 @@ fn check_chains(list: &Item, faults: &[Fault]) -> Result<(), Invalid> {
 
 fn heal(keys: &FaultKeys, kind: &FaultKind) -> Result<Option<Duration>, Invalid> {
     match keys.get("heal") {
-        Some(item) if kind.heals_by_itself() => {
+        Some(item) if kind.properties().heals_by_itself => {
             let wrong = format!("cannot be combined with {}, which heals by itself", kind.name());
             Err(item.invalid(wrong, "no heal"))
         }

@@ -41,7 +41,7 @@ pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<FaultKind, In
     }
     kind.resolve(cluster).map_err(|(wrong, expected)| item.invalid(format!("{name} {wrong}"), expected))?;
     is_possible(&kind, &item, cluster)?;
-    match kind.contradiction() {
+    match kind.properties().contradiction {
         Some((wrong, expected)) => Err(item.invalid(format!("{name} {wrong}"), expected)),
         None => Ok(kind),
     }

@@ -47,7 +47,7 @@ pub(super) fn target(
 
 /// The keywords that are possible targets of this fault.
 fn keywords(kind: &FaultKind, cluster: &Cluster, has_trigger: bool) -> Vec<Target> {
-    let several = !kind.has_one_target();
+    let several = !kind.properties().has_one_target;
     let keywords = [
         (Target::Leader, true),
         (Target::Follower, cluster.nodes > 1),
@@ -94,7 +94,7 @@ fn given(
         nodes.dedup();
         return match nodes[..] {
             [node] => Ok(Target::node(node)),
-            _ if kind.has_one_target() => {
+            _ if kind.properties().has_one_target => {
                 Err(item.invalid(format!("is several nodes, and {} affects one", kind.name()), expected))
             }
             _ => Ok(Target::Members(nodes.into_iter().map(Member::Node).collect())),
@@ -118,12 +118,12 @@ fn given(
         // A single server has no links to others.
         require("a server of this database", &|kind| {
             matches!(kind.requirement(), Capability::Process | Capability::Cpu | Capability::Network)
-                && (servers > 1 || kind.suits_peers())
+                && (servers > 1 || kind.properties().suits_peers)
         })?;
         return Ok(server.into());
     }
     let wrong = match text {
-        "all" | "minority" | "majority" | "same" | "others" if kind.has_one_target() => {
+        "all" | "minority" | "majority" | "same" | "others" if kind.properties().has_one_target => {
             format!("\"{text}\" cannot be combined with {}, which affects one node", kind.name())
         }
         "minority" if cluster.nodes == 2 => "\"minority\" of two nodes is empty".to_owned(),
@@ -134,7 +134,7 @@ fn given(
             return Ok(Member::Service(name.to_owned()).into());
         }
         "peer" => {
-            require("\"peer\"", &|kind| kind.suits_peers())?;
+            require("\"peer\"", &|kind| kind.properties().suits_peers)?;
             if load.has_peers() {
                 return Ok(Target::Peer);
             }

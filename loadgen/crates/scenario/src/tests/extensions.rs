@@ -23,7 +23,7 @@ fn read(cluster: &str, keys: &str) -> Fault {
 /// The pairs that a fault separates.
 fn separated(fault: &Fault, nodes: u64) -> Vec<(u64, u64)> {
     let services = vec![(31, "db".to_owned()), (32, "db".to_owned()), (33, "leader".to_owned())];
-    let topology = Topology { nodes: (1..=nodes).collect(), services };
+    let topology = Topology { nodes: (1..=nodes).collect(), services, rejoin: None };
     let names = fault.target.to_string();
     let targets = names.split(", ").flat_map(|name| topology.named(name));
     let links: BTreeSet<_> = targets.flat_map(|node| fault.kind.effect_in(&topology, node).links()).collect();
@@ -109,7 +109,7 @@ fn in_a_ring_each_node_sees_another_majority() {
     let ring = FaultKind::named("ring").unwrap();
     for size in 4..=9 {
         let nodes: Vec<u64> = (1..=size).collect();
-        let links: Vec<_> = nodes.iter().flat_map(|node| ring.effect(&nodes, *node).links()).collect();
+        let links: Vec<_> = nodes.iter().flat_map(|node| ring.effect_among(&nodes, *node).links()).collect();
         let seen_by =
             |node: &u64| Vec::from_iter(nodes.iter().filter(|other| !links.contains(&(*node, **other))));
         let views: BTreeSet<_> = nodes.iter().map(seen_by).collect();

@@ -285,23 +285,23 @@ fn a_policy_and_a_coordinator_are_written_only_if_they_are_not_the_default() {
 
 #[test]
 fn a_coordinator_is_a_strategy_or_a_table_and_written_with_all_timeouts() {
-    use veil_election::{Detection, Strategy};
+    use veil_types::settings::{Detection, ElectionTiming};
 
     let coordinator = |value: &str| {
         let scenario = parse(&format!("{LEAST}[cluster]\ncoordinator = {value}\n"));
         assert_eq!(parse(&scenario.to_toml()), scenario);
         (scenario.cluster.coordinator, scenario.to_toml())
     };
-    for strategy in Strategy::ALL {
-        let (read, _) = coordinator(&format!("\"{}\"", strategy.name()));
-        assert_eq!(read, CoordinatorConfig::of(strategy));
+    for strategy in Coordinator::STRATEGIES {
+        let (read, _) = coordinator(&format!("\"{strategy}\""));
+        assert_eq!(read, Coordinator { strategy, ..Coordinator::default() });
     }
     let (read, written) =
         coordinator("{ strategy = \"next_in_line\", detect = \"suspicion\", heartbeat = \"20ms\" }");
-    let expected = CoordinatorConfig {
+    let expected = Coordinator {
+        strategy: "next_in_line",
         detect: Detection::Suspicion,
-        heartbeat: Duration::from_millis(20),
-        ..CoordinatorConfig::of(Strategy::NextInLine)
+        timing: ElectionTiming { heartbeat: Duration::from_millis(20), ..ElectionTiming::default() },
     };
     assert_eq!(read, expected);
     let line = "\ncoordinator = { strategy = \"next_in_line\", detect = \"suspicion\", heartbeat = \"20ms\", \

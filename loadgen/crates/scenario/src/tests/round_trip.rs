@@ -9,7 +9,6 @@ use proptest::{
 };
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
-use veil_election::balance::PolicyName;
 
 use super::*;
 use crate::fault::{Cut, Dice, FaultKind, Flapping, Kill, Link, Period, Reach, Share, Throttle};
@@ -126,7 +125,7 @@ fn fault() -> impl Strategy<Value = (f64, Fault)> {
     (0.0..0.999, later, kind(), select(targets.to_vec()), heal).prop_map(
         |(part, (spread, when), kind, target, heal)| {
             let at = Duration::ZERO;
-            let heal = heal.filter(|_| !kind.heals_by_itself());
+            let heal = heal.filter(|_| !kind.properties().heals_by_itself);
             (part, Fault { at, spread, when, trigger: None, kind, target, heal })
         },
     )
@@ -136,7 +135,7 @@ fn fault() -> impl Strategy<Value = (f64, Fault)> {
 fn is_possible(fault: &Fault, cluster: &Cluster) -> bool {
     let count = fault.target.count(cluster.nodes as usize);
     let one = fault.target.count(5) == 1;
-    count > 0 && fault.kind.obstacle(cluster).is_none() && (one || !fault.kind.has_one_target())
+    count > 0 && fault.kind.obstacle(cluster).is_none() && (one || !fault.kind.properties().has_one_target)
 }
 
 fn hosts() -> Vec<Host> {
@@ -158,7 +157,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
     let cpus = option::of(1e-3..1024.0f64);
     let nodes = select(vec![1u32, 3, 5]);
     let slow = option::of((1u32..=5, (1u64..10_000_000_000).prop_map(Duration::from_nanos)));
-    let policy = select(PolicyName::ALL.to_vec());
+    let policy = select(Policy::ALL.to_vec());
     let work = (0u64..10_000_000_000).prop_map(Duration::from_nanos);
     ((nodes, 0u32..=4), any::<bool>(), cpus, size(), size(), slow, (policy, work)).prop_map(
         |((nodes, workers), tls, cpus, memory_bytes, disk_bytes, slow, (policy, simulated_work))| Cluster {

@@ -6,14 +6,12 @@ use std::{
     time::Duration,
 };
 
-use loadgen_record::{
-    Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic::Traffic,
-};
+use loadgen_client::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op, Turn};
+use loadgen_record::{Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic};
 use loadgen_scenario::{
     Load, OperationId,
     custom::{Answer, Custom, Flow, ModelSpec, NamedRequests, Route, Workload},
 };
-use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op, Turn};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -239,7 +237,7 @@ impl Clients {
             Answer::Ok if self.keeps_results => {
                 Outcome::Ok(Reply::Value(self.client.redacted(&answered.value)))
             }
-            _ => answered.outcome(op),
+            _ => standard::outcome(answered, op),
         };
         if let Some(steering) = &self.steering {
             steering.lock().learn(op, &outcome);
@@ -256,7 +254,7 @@ impl Clients {
     pub(super) fn finish(&self, out: &Path) -> Result<(), RecordError> {
         let (counts, traffic) = self.client.traffic();
         statuses::write(out, counts)?;
-        Traffic::write(out, &[traffic])?;
+        traffic::write(out, &[traffic])?;
         match &self.assigned.lock()[..] {
             [] => Ok(()),
             assigned => loadgen_record::clients::Clients::append(&self.run, assigned),

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use loadgen_client::Twice;
 use loadgen_record::Outcome;
 use loadgen_scenario::OperationId;
-use loadgen_systems::custom::Twice;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use loadgen_client::Op;
 use loadgen_record::{Outcome, Reply};
-use loadgen_systems::custom::Op;
 use rand::{Rng, RngExt as _};
 
 /// Of this many keys, one takes the writes that would overwrite an unread value of the others.

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
+use loadgen_client::Op;
 use loadgen_record::{Outcome, Reply};
-use loadgen_systems::custom::Op;
 
 /// The tokens of this generator that may hold the lock.
 #[derive(Debug, Default)]

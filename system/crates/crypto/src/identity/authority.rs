@@ -17,14 +17,10 @@ use rustls::{
     pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject},
     server::ParsedCertificate,
 };
+use veil_types::certificate::{NODE_NAME, OPERATOR_NAME};
 use veil_types::text::decode_pem;
 
 use super::KeyPair;
-
-/// The name in every node's certificate.
-pub const NODE_NAME: &str = "node.veil";
-/// The name in every operator's certificate.
-pub const OPERATOR_NAME: &str = "operator.veil";
 
 /// Certificates are valid from this long before their creation, because clocks differ.
 const BACKDATED: Duration = Duration::from_secs(3600);

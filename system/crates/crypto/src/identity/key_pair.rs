@@ -5,38 +5,10 @@ use std::{fmt, str::FromStr, sync::Arc};
 use rand::CryptoRng;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
+pub(super) use veil_types::certificate::{InvalidKey, parse_hex};
 
 /// Length of a signature, bytes.
 pub const SIGNATURE_LEN: usize = 64;
-
-/// A text that is not a key.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a key: expected 64 hexadecimal digits, found {found}")]
-pub struct InvalidKey {
-    /// The number of digits, or the position of an invalid character. Never the text itself, which may be
-    /// secret.
-    found: String,
-}
-
-impl InvalidKey {
-    pub(super) fn found(what: impl Into<String>) -> Self {
-        Self { found: what.into() }
-    }
-}
-
-/// Parses 64 hexadecimal digits.
-pub(super) fn parse_hex(text: &str) -> Result<[u8; 32], InvalidKey> {
-    // The text may be secret, so the error does not contain it.
-    if let Some(at) = text.find(|c: char| !c.is_ascii_hexdigit()) {
-        return Err(InvalidKey::found(format!("another character at position {}", at + 1)));
-    }
-    let mut bytes = [0; 32];
-    if text.len() != 2 * bytes.len() {
-        return Err(InvalidKey::found(format!("{} digits", text.len())));
-    }
-    hex::decode_to_slice(text, &mut bytes).map_err(|error| InvalidKey::found(error.to_string()))?;
-    Ok(bytes)
-}
 
 /// A public key. Its text form has 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

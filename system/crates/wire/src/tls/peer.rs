@@ -23,9 +23,7 @@ use rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use veil_crypto::identity::{KeyPair, PublicKey};
-use veil_env::network::BoxedStream;
-
-use super::PROVIDER;
+use veil_env::network::{BoxedStream, tls::PROVIDER};
 
 /// What comes before the 32 bytes of a public Ed25519 key in its standard encoding (RFC 8410, section 4).
 const PUBLIC_HEAD: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];

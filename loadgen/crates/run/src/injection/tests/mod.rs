@@ -3,13 +3,13 @@ mod processes;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
-use loadgen_cluster::{LinkNeeds, NodeControl as _, NodeLimits, StartOptions};
-use loadgen_drivers::ProcessCluster;
+use loadgen_cluster::{LinkNeeds, NodeControl as _, NodeLimits};
 use loadgen_record::EventKind;
 use loadgen_scenario::{
     Fault, Target, When,
     fault::{Kill, Restart},
 };
+use loadgen_veil::{ProcessCluster, StartOptions};
 use tokio::{sync::watch, time::Instant};
 use veil_config::{NodeConfig, RaftConfig, SealingConfig};
 use veil_types::{Member, NodeId};

@@ -7,12 +7,12 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use loadgen_client::{CustomClient, Op};
 use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use loadgen_scenario::{
     OperationKind,
     custom::{Answer, Timeouts},
 };
-use loadgen_systems::custom::{CustomClient, Op};
 use tokio::time::{Instant, sleep};
 
 use super::{CustomSystem, PAUSE, final_reads::Read};

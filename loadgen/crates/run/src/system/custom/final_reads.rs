@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, future::join_all, stream};
+use loadgen_client::{Answered, ClientOptions, CustomClient, Op};
 use loadgen_cluster::DriverError;
 use loadgen_record::{
     Call, HistoryRecord, HistoryWriter, RecordError, file,
@@ -16,7 +17,6 @@ use loadgen_scenario::{
     OperationKind,
     custom::{Answer, Ending, Timeouts},
 };
-use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Op};
 use loadgen_workload::standard;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -341,7 +341,7 @@ impl CustomSystem {
             records.push(HistoryRecord::Complete {
                 op,
                 at_ns: ns(read.done),
-                outcome: read.answered.outcome(&read.op),
+                outcome: standard::outcome(read.answered, &read.op),
             });
         }
         records.sort_by_key(HistoryRecord::at_ns);

@@ -17,13 +17,13 @@ use std::{
 };
 
 use futures_util::future::LocalBoxFuture;
+use loadgen_client::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
 use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem, statuses};
 use loadgen_scenario::{
     Load, Scenario,
     custom::{Answer, Custom, ModelSpec, Route},
 };
-use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
 use loadgen_workload::standard;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -163,6 +163,11 @@ impl CustomSystem {
             } else if let Some(cluster) = &self.nodes.cluster
                 && self.is_down(node).await
             {
+                // Its supervisor has yet to log how it ended, and must not be killed before that.
+                let down = Instant::now();
+                while cluster.crash().is_none() && down.elapsed() < Duration::from_secs(5) {
+                    sleep(Duration::from_millis(10)).await;
+                }
                 // A driver describes a crash once it has collected the logs.
                 cluster.end().await;
                 Err(cluster.panic().unwrap_or_else(|| format!("n{} exited during the set-up", node + 1)))

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use loadgen_client::Leaders;
 use loadgen_cluster::{
     DriverError, DriverFuture,
     error::{LocalError, at_path},
@@ -17,7 +18,6 @@ use loadgen_cluster::{
     operator::{Action, Operator},
 };
 use loadgen_scenario::custom::{ActionCommand, Custom, Secrets};
-use loadgen_systems::custom::Leaders;
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},

@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use loadgen_client::Leaders;
 use loadgen_cluster::{
     Cluster, Description, DriverError, DriverFuture, LinkControl, NodeControl, NodeStates,
     access::NodeAccess,
@@ -15,7 +16,6 @@ use loadgen_cluster::{
     operator::Operator,
 };
 use loadgen_scenario::custom::Endpoint;
-use loadgen_systems::custom::Leaders;
 use tokio::time::{Instant, sleep, timeout};
 use veil_env::network::{Network as _, Tcp};
 use veil_types::{Member, NodeId};

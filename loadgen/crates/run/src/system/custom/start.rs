@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use loadgen_client::{ClientOptions, CustomClient, Leaders, Op};
 use loadgen_cluster::{
     Cluster, DriverError, NodeStates, ProgramStage,
     access::NodeAccess,
@@ -18,7 +19,6 @@ use loadgen_scenario::{
     Scenario,
     custom::{Custom, Driving, Source},
 };
-use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op};
 use parking_lot::Mutex;
 
 use super::{

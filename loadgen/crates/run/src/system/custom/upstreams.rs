@@ -1,8 +1,8 @@
 //! Waits for the services behind a proxy, which listens before they do.
 
+use loadgen_client::CustomClient;
 use loadgen_cluster::DriverError;
 use loadgen_scenario::custom::{Driving, Source};
-use loadgen_systems::custom::CustomClient;
 use loadgen_workload::standard;
 use tokio::time::{Instant, sleep};
 

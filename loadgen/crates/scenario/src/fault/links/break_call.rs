@@ -1,11 +1,10 @@
 //! `reset_call`, `lose_call`, `hold_call` and `reject_call`: what a network or a proxy can do to a single message.
 
 use loadgen_calls::control::Action;
-use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Effect, FaultKey, effect::DriverCalls},
+    fault::{Capability, Definition, Effect, FaultKey, Properties, Site, effect::DriverCalls},
     keys::format::*,
 };
 
@@ -26,34 +25,30 @@ impl BreakCall {
 }
 
 impl Definition for BreakCall {
-    fn name(&self) -> &'static str {
-        match self.action {
-            Action::Reset => "reset_call",
-            Action::Lose => "lose_call",
-            Action::Hold => "hold_call",
-            Action::Reject(_) => "reject_call",
+    fn properties(&self) -> Properties {
+        Properties {
+            name: match self.action {
+                Action::Reset => "reset_call",
+                Action::Lose => "lose_call",
+                Action::Hold => "hold_call",
+                Action::Reject(_) => "reject_call",
+            },
+            about: match self.action {
+                Action::Reset => "the connection is reset before a call or its reply arrives",
+                Action::Lose => "a call or its reply is lost; the heal resets its connection",
+                Action::Hold => "a call or its reply waits for the heal, while others go on",
+                Action::Reject(_) => "an HTTP call is answered with 503 or 429, and does not arrive",
+            },
+            participle: "disturbed at a call",
+            capability: Capability::Calls,
+            heals_by_itself: matches!(self.action, Action::Reset | Action::Reject(_)) && self.count == 1,
+            waits_for_calls: true,
+            ..Properties::DEFAULT
         }
     }
 
-    fn about(&self) -> &'static str {
-        match self.action {
-            Action::Reset => "the connection is reset before a call or its reply arrives",
-            Action::Lose => "a call or its reply is lost; the heal resets its connection",
-            Action::Hold => "a call or its reply waits for the heal, while others go on",
-            Action::Reject(_) => "an HTTP call is answered with 503 or 429, and does not arrive",
-        }
-    }
-
-    fn participle(&self) -> &'static str {
-        "disturbed at a call"
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(DriverCalls::none(node))
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Calls
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(DriverCalls::none(site.node))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -64,10 +59,6 @@ impl Definition for BreakCall {
             keys.push(FaultKey::field("status", code, number().read(status), "503 or 429"));
         }
         keys
-    }
-
-    fn heals_by_itself(&self) -> bool {
-        matches!(self.action, Action::Reset | Action::Reject(_)) && self.count == 1
     }
 }
 

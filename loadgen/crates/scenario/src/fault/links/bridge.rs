@@ -5,7 +5,7 @@ use loadgen_cluster::{LinkNeeds, link::DirectedLink};
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, FaultKey};
+use crate::fault::{Capability, Cut, Definition, Effect, FaultKey, Properties, Site};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -15,32 +15,25 @@ pub struct Bridge {
 }
 
 impl Definition for Bridge {
-    fn name(&self) -> &'static str {
-        "bridge"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "bridge",
+            about: "its links to all nodes but the next are cut both ways",
+            participle: "cut off from all but one",
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            has_one_target: true,
+            least_nodes: 3,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links to all nodes but the next are cut both ways"
-    }
-
-    fn participle(&self) -> &'static str {
-        "cut off from all but one"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Cutting::new(links(nodes, node), self.cut))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(&site.topology.nodes, site.node), self.cut))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    fn has_one_target(&self) -> bool {
-        true
     }
 }
 

@@ -12,7 +12,7 @@ use veil_types::NodeId;
 use super::probe::{self, both_ways};
 use crate::{
     SystemProperties,
-    fault::{Definition, Dice, Effect, FaultFuture, FaultKey, Healthy},
+    fault::{Capability, Definition, Dice, Effect, FaultFuture, FaultKey, Healthy, Properties, Site},
     keys::format::*,
 };
 
@@ -39,27 +39,29 @@ impl DropConnections {
 }
 
 impl Definition for DropConnections {
-    fn name(&self) -> &'static str {
-        "drop_connections"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "drop_connections",
+            about: "its open connections end for good, while new ones work",
+            participle: "disconnected",
+            takes_ends: true,
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Breaks,
+            suits_peers: true,
+            may_hit_majority: true,
+            added_recovery: if self.reset { Duration::ZERO } else { DETECTION },
+            dead_connection_timeout: (!self.reset).then_some(Duration::from_secs(60)),
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its open connections end for good, while new ones work"
-    }
-
-    fn participle(&self) -> &'static str {
-        "disconnected"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        let mut dropping = self.between(node, nodes);
-        // The stale connections of any other client would be charged to the system.
-        dropping.others.push((OUTSIDE, self.reset || !self.includes_clients));
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        let mut dropping = self.between(site.node, &site.members());
+        if site.with.is_none() {
+            // The stale connections of any other client would be charged to the system.
+            dropping.others.push((OUTSIDE, self.reset || !self.includes_clients));
+        }
         Box::new(dropping)
-    }
-
-    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
-        Some(Box::new(self.between(node, others)))
     }
 
     fn resolve(&mut self, cluster: &crate::Cluster) -> Result<(), (String, String)> {
@@ -75,22 +77,6 @@ impl Definition for DropConnections {
     fn draw(&mut self, dice: &mut Dice) {
         self.reset = dice.among([false, false, true]);
         self.includes_clients = dice.includes_clients;
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Breaks
-    }
-
-    fn suits_peers(&self) -> bool {
-        true
-    }
-
-    fn may_hit_majority(&self) -> bool {
-        true
-    }
-
-    fn recovery(&self, usually: Duration) -> Duration {
-        if self.reset { usually } else { usually + DETECTION }
     }
 }
 

@@ -1,10 +1,11 @@
 //! `duplicate_request`: clients send idempotent requests twice, as after a retry or a double click.
 
-use veil_types::NodeId;
-
 use crate::{
     Cluster, Member,
-    fault::{Capability, Definition, Effect, FaultKey, capability::IDEMPOTENT, effect::DriverCalls},
+    fault::{
+        Capability, Definition, Effect, FaultKey, Properties, Site, capability::IDEMPOTENT,
+        effect::DriverCalls,
+    },
     keys::format::*,
 };
 
@@ -27,24 +28,19 @@ impl Duplicate {
 }
 
 impl Definition for Duplicate {
-    fn name(&self) -> &'static str {
-        "duplicate_request"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "duplicate_request",
+            about: "clients send each idempotent write twice",
+            participle: "sent duplicates",
+            capability: Capability::Requests,
+            is_tolerable: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "clients send each idempotent write twice"
-    }
-
-    fn participle(&self) -> &'static str {
-        "sent duplicates"
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(DriverCalls::none(node))
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Requests
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(DriverCalls::none(site.node))
     }
 
     /// It acts on the clients of all nodes, and is recorded once.
@@ -77,9 +73,5 @@ impl Definition for Duplicate {
                 "whether both are sent at once",
             ),
         ]
-    }
-
-    fn is_tolerable(&self) -> bool {
-        true
     }
 }

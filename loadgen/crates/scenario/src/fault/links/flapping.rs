@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{Cluster, LinkNeeds, link::DirectedLink};
 use tokio::time::{Instant, MissedTickBehavior};
-use veil_types::NodeId;
 
 use super::{
     cut::Cutting,
@@ -14,7 +13,10 @@ use super::{
 };
 use crate::{
     document::{Invalid, Item, time},
-    fault::{Cut, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Setting},
+    fault::{
+        Capability, Cut, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Properties,
+        Setting, Site,
+    },
     keys::format::*,
 };
 
@@ -33,25 +35,21 @@ pub struct Flapping {
 }
 
 impl Definition for Flapping {
-    fn name(&self) -> &'static str {
-        "flapping"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "flapping",
+            about: "its links to nodes are cut and healed repeatedly",
+            participle: "cut off repeatedly",
+            takes_ends: true,
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links to nodes are cut and healed repeatedly"
-    }
-
-    fn participle(&self) -> &'static str {
-        "cut off repeatedly"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        let cutting = Cutting::new(partition::links(nodes, node), self.cut);
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        let cutting = Cutting::new(partition::links(&site.members(), site.node), self.cut);
         Box::new(Alternating { cutting, period: self.period.0 })
-    }
-
-    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
-        Some(self.effect(others, node))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -64,10 +62,6 @@ impl Definition for Flapping {
             ),
             self.cut.key(),
         ]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
     }
 }
 

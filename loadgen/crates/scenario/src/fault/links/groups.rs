@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use loadgen_cluster::{LinkNeeds, process_name};
-use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
 use crate::{
     Cluster, Member,
     document::{Invalid, Item},
-    fault::{Cut, Definition, Dice, Effect, FaultKey, Setting, Topology},
+    fault::{Capability, Cut, Definition, Dice, Effect, FaultKey, Properties, Setting, Site},
     keys::format::*,
 };
 
@@ -24,23 +23,23 @@ pub struct Groups {
 }
 
 impl Definition for Groups {
-    fn name(&self) -> &'static str {
-        "groups"
+    fn properties(&self) -> Properties {
+        let cuts_nothing = self.names().iter().all(|name| self.groups.apart_from(name).is_empty());
+        Properties {
+            name: "groups",
+            about: "the links between the given groups of nodes are cut both ways",
+            participle: "partitioned from the largest group",
+            contradiction: cuts_nothing.then_some(("cuts no link", "two members that share no group")),
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            // Given groups may separate a single node from a service, but drawn ones have only nodes.
+            least_nodes: if self.groups.0.is_empty() { 2 } else { 1 },
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "the links between the given groups of nodes are cut both ways"
-    }
-
-    fn participle(&self) -> &'static str {
-        "partitioned from the largest group"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        self.effect_in(&Topology { nodes: nodes.to_vec(), services: Vec::new() }, node)
-    }
-
-    fn effect_in(&self, topology: &Topology, node: NodeId) -> Box<dyn Effect> {
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        let Site { node, topology, .. } = *site;
         let own = self.names().into_iter().filter(|name| topology.named(name).contains(&node));
         let apart = own.flat_map(|name| self.groups.apart_from(name));
         Box::new(Cutting::new(both_ways(node, apart.flat_map(|name| topology.named(name))), self.cut))
@@ -79,20 +78,6 @@ impl Definition for Groups {
             self.groups.0.push(rest);
         }
         Ok(())
-    }
-
-    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
-        let cuts_nothing = self.names().iter().all(|name| self.groups.apart_from(name).is_empty());
-        cuts_nothing.then_some(("cuts no link", "two members that share no group"))
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    /// Given groups may separate a single node from a service, but drawn ones have only nodes.
-    fn least_nodes(&self) -> u32 {
-        if self.groups.0.is_empty() { 2 } else { 1 }
     }
 
     /// Those outside the group with the most nodes. Each link that is cut has an end among them.

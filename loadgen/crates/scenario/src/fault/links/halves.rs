@@ -4,7 +4,7 @@ use loadgen_cluster::{LinkNeeds, link::DirectedLink};
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, FaultKey};
+use crate::fault::{Capability, Cut, Definition, Effect, FaultKey, Properties, Site};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -14,36 +14,26 @@ pub struct Halves {
 }
 
 impl Definition for Halves {
-    fn name(&self) -> &'static str {
-        "halves"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "halves",
+            about: "the nodes are cut in two; it is in the smaller half",
+            participle: "cut off in the smaller half",
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            has_one_target: true,
+            least_nodes: 3,
+            affected: |nodes| nodes / 2,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "the nodes are cut in two; it is in the smaller half"
-    }
-
-    fn participle(&self) -> &'static str {
-        "cut off in the smaller half"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Cutting::new(links(nodes, node), self.cut))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(&site.topology.nodes, site.node), self.cut))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    fn has_one_target(&self) -> bool {
-        true
-    }
-
-    fn affected(&self, nodes: usize) -> usize {
-        nodes / 2
     }
 }
 

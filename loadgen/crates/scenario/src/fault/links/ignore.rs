@@ -7,7 +7,7 @@ use loadgen_cluster::{
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, FaultKey};
+use crate::fault::{Capability, Cut, Definition, Effect, FaultKey, Properties, Site};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -17,44 +17,27 @@ pub struct Ignore {
 }
 
 impl Definition for Ignore {
-    fn name(&self) -> &'static str {
-        "ignore"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "ignore",
+            about: "its links to nodes and clients are cut both ways",
+            participle: "silenced",
+            is_local_outage: true,
+            suits_peers: true,
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            silences: true,
+            may_hit_majority: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links to nodes and clients are cut both ways"
-    }
-
-    fn participle(&self) -> &'static str {
-        "silenced"
-    }
-
-    fn is_local_outage(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Cutting::new(links(nodes, node), self.cut))
-    }
-
-    fn suits_peers(&self) -> bool {
-        true
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(&site.members(), site.node), self.cut))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    fn silences(&self) -> bool {
-        true
-    }
-
-    fn may_hit_majority(&self) -> bool {
-        true
     }
 }
 

@@ -6,7 +6,6 @@ use loadgen_cluster::{
     Cluster, LinkNeeds,
     link::{DirectedLink, Quality},
 };
-use veil_types::NodeId;
 
 use super::{
     ignore, partition,
@@ -14,7 +13,10 @@ use super::{
 };
 use crate::{
     document::{Invalid, Item, quoted, size},
-    fault::{Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Setting},
+    fault::{
+        Capability, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Properties,
+        Setting, Site,
+    },
     keys::format::*,
 };
 
@@ -31,41 +33,30 @@ pub struct Link {
 }
 
 impl Definition for Link {
-    fn name(&self) -> &'static str {
-        "link"
+    fn properties(&self) -> Properties {
+        let expected = "at least one of delay, jitter, loss, resets, rate, and not all zero";
+        Properties {
+            name: "link",
+            about: "its links are slow, lossy, or break connections",
+            participle: "given bad links",
+            is_tolerable: true,
+            limits_bandwidth: self.quality.rate.is_some(),
+            takes_ends: true,
+            // Faults cannot affect the links between peers and nodes.
+            suits_peers: self.links == Reach::All,
+            contradiction: (self.quality == Quality::HARMLESS).then_some(("has no effect", expected)),
+            capability: Capability::Network,
+            link_needs: if self.quality.resets > 0.0 { LinkNeeds::Breaks } else { LinkNeeds::Shapes },
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links are slow, lossy, or break connections"
-    }
-
-    fn participle(&self) -> &'static str {
-        "given bad links"
-    }
-
-    fn is_tolerable(&self) -> bool {
-        true
-    }
-
-    fn limits_bandwidth(&self) -> bool {
-        self.quality.rate.is_some()
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
         let links = match self.links {
-            Reach::All => ignore::links(nodes, node),
-            Reach::Nodes => partition::links(nodes, node),
+            Reach::All if site.with.is_none() => ignore::links(&site.members(), site.node),
+            _ => partition::links(&site.members(), site.node),
         };
         Box::new(Worse { links, quality: self.quality })
-    }
-
-    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
-        Some(Self { links: Reach::Nodes, ..*self }.effect(others, node))
-    }
-
-    /// Faults cannot affect the links between peers and nodes.
-    fn suits_peers(&self) -> bool {
-        self.links == Reach::All
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -100,11 +91,6 @@ impl Definition for Link {
         ]
     }
 
-    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
-        let expected = "at least one of delay, jitter, loss, resets, rate, and not all zero";
-        (self.quality == Quality::HARMLESS).then_some(("has no effect", expected))
-    }
-
     fn draw(&mut self, dice: &mut Dice) {
         let delay = Duration::from_millis(5 + dice.below(96) as u64);
         self.quality = Quality {
@@ -115,10 +101,6 @@ impl Definition for Link {
             rate: dice.among([None, None, Some(1_000_000)]),
         };
         self.links = dice.among(Reach::ALL);
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        if self.quality.resets > 0.0 { LinkNeeds::Breaks } else { LinkNeeds::Shapes }
     }
 }
 

@@ -7,7 +7,7 @@ use veil_types::NodeId;
 use super::cut::Cutting;
 use crate::{
     document::{Invalid, Item, quoted},
-    fault::{Cut, Definition, Dice, Effect, FaultKey, Setting},
+    fault::{Capability, Cut, Definition, Dice, Effect, FaultKey, Properties, Setting, Site},
     keys::format::*,
 };
 
@@ -21,24 +21,20 @@ pub struct OneWay {
 }
 
 impl Definition for OneWay {
-    fn name(&self) -> &'static str {
-        "one_way"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "one_way",
+            about: "its links to nodes are cut one way",
+            participle: "cut off one way",
+            takes_ends: true,
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links to nodes are cut one way"
-    }
-
-    fn participle(&self) -> &'static str {
-        "cut off one way"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Cutting::new(links(nodes, node, self.direction), self.cut))
-    }
-
-    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
-        Some(self.effect(others, node))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(&site.members(), site.node, self.direction), self.cut))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -51,10 +47,6 @@ impl Definition for OneWay {
             ),
             self.cut.key(),
         ]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
     }
 }
 

@@ -4,7 +4,7 @@ use loadgen_cluster::{LinkNeeds, link::DirectedLink};
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, FaultKey};
+use crate::fault::{Capability, Cut, Definition, Effect, FaultKey, Properties, Site};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -14,40 +14,26 @@ pub struct Partition {
 }
 
 impl Definition for Partition {
-    fn name(&self) -> &'static str {
-        "partition"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "partition",
+            about: "its links to nodes are cut both ways",
+            participle: "cut off",
+            is_local_outage: true,
+            takes_ends: true,
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            may_hit_majority: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its links to nodes are cut both ways"
-    }
-
-    fn participle(&self) -> &'static str {
-        "cut off"
-    }
-
-    fn is_local_outage(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Cutting::new(links(nodes, node), self.cut))
-    }
-
-    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
-        Some(self.effect(others, node))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(&site.members(), site.node), self.cut))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    fn may_hit_majority(&self) -> bool {
-        true
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use loadgen_cluster::{
-    Cluster, FIRST_PEER,
+    Cluster, MemberKind,
     link::{DirectedLink, OUTSIDE, Quality},
 };
 use tokio::time::Instant;
@@ -45,7 +45,7 @@ pub(crate) async fn probe(
 
 /// Whether probes can begin and end there.
 pub(super) fn is_node(number: NodeId) -> bool {
-    number != OUTSIDE && number < FIRST_PEER
+    number != OUTSIDE && MemberKind::of(number) == MemberKind::Node
 }
 
 /// Checks that no connection can be opened along these links.

@@ -1,12 +1,11 @@
 //! `ring`: each node only reaches its neighbours by ID. Every node sees a majority, and no two see the same one.
 
 use loadgen_cluster::LinkNeeds;
-use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
 use crate::{
     Member,
-    fault::{Cut, Definition, Effect, FaultKey, Topology},
+    fault::{Capability, Cut, Definition, Effect, FaultKey, Properties, Site},
 };
 
 /// How the links are cut.
@@ -17,19 +16,21 @@ pub struct Ring {
 }
 
 impl Definition for Ring {
-    fn name(&self) -> &'static str {
-        "ring"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "ring",
+            about: "each node reaches only its neighbours, so that majorities overlap",
+            participle: "partitioned into a ring",
+            capability: Capability::Network,
+            link_needs: LinkNeeds::Cuts,
+            // Three nodes are all neighbours.
+            least_nodes: 4,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "each node reaches only its neighbours, so that majorities overlap"
-    }
-
-    fn participle(&self) -> &'static str {
-        "partitioned into a ring"
-    }
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        let (nodes, node) = (&site.topology.nodes, site.node);
         // The fewest neighbours on each side that make a majority with the node.
         let reach = (nodes.len() / 2).div_ceil(2);
         let around = nodes.iter().chain(nodes).skip_while(|other| **other != node);
@@ -37,21 +38,8 @@ impl Definition for Ring {
         Box::new(Cutting::new(both_ways(node, distant), self.cut))
     }
 
-    fn effect_in(&self, topology: &Topology, node: NodeId) -> Box<dyn Effect> {
-        self.effect(&topology.nodes, node)
-    }
-
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
-    }
-
-    fn link_needs(&self) -> LinkNeeds {
-        LinkNeeds::Cuts
-    }
-
-    /// Three nodes are all neighbours.
-    fn least_nodes(&self) -> u32 {
-        4
     }
 
     fn own_targets(&self, nodes: u32) -> Option<Vec<Member>> {

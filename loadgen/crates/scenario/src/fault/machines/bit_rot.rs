@@ -1,14 +1,13 @@
 //! `bit_rot`: bits flip in the node's files, or the files are truncated.
 
-use std::time::Duration;
-
 use loadgen_cluster::disk::Corruption;
-use veil_types::NodeId;
 
 use super::rotting::Rotting;
 use crate::{
     document::{Invalid, Item, quoted, size},
-    fault::{Capability, Definition, Effect, FaultKey, ProcessState, Setting, nodes::replace},
+    fault::{
+        Capability, Definition, Effect, FaultKey, ProcessState, Properties, Setting, Site, nodes::replace,
+    },
     keys::format::*,
 };
 
@@ -23,62 +22,32 @@ pub struct BitRot {
 }
 
 impl Definition for BitRot {
-    fn name(&self) -> &'static str {
-        "bit_rot"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "bit_rot",
+            about: "its files are damaged; restarted, and replaced or repaired if it refuses them",
+            participle: "left with damaged files",
+            capability: Capability::Disk,
+            process_state: ProcessState::Unstable,
+            restarts_real_nodes: true,
+            // If a majority loses data, it is lost for good.
+            has_one_target: true,
+            // The members can only be changed while all other nodes are available.
+            affected: |nodes| nodes,
+            least_recovery: replace::RECOVERY,
+            destroys_data: true,
+            not_simulated: (*self != Self::default()).then_some("files, bits and truncate need real nodes"),
+            contradiction: self
+                .bits
+                .and(self.truncate.0)
+                .map(|_| ("has both bits and truncate", "one of them")),
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "its files are damaged; restarted, and replaced or repaired if it refuses them"
-    }
-
-    fn participle(&self) -> &'static str {
-        "left with damaged files"
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Disk
-    }
-
-    fn process_state(&self) -> ProcessState {
-        ProcessState::Unstable
-    }
-
-    fn restarts_real_nodes(&self) -> bool {
-        true
-    }
-
-    /// If a majority loses data, it is lost for good.
-    fn has_one_target(&self) -> bool {
-        true
-    }
-
-    fn least_nodes(&self) -> u32 {
-        1
-    }
-
-    /// The members can only be changed while all other nodes are available.
-    fn affected(&self, nodes: usize) -> usize {
-        nodes
-    }
-
-    fn recovery(&self, usually: Duration) -> Duration {
-        usually.max(replace::RECOVERY)
-    }
-
-    fn destroys_data(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
         let how = self.truncate.0.unwrap_or(Corruption::Flip(self.bits.unwrap_or(1)));
-        Box::new(Rotting::new(node, self.files.as_deref().unwrap_or("*"), how))
-    }
-
-    fn not_simulated(&self, nodes: u32) -> Option<&'static str> {
-        let has_settings = *self != Self::default();
-        has_settings
-            .then_some("files, bits and truncate need real nodes")
-            .or((nodes < 3).then_some("it replaces the node, so cluster.nodes must be at least 3"))
+        Box::new(Rotting::new(site, self.files.as_deref().unwrap_or("*"), how))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -102,10 +71,6 @@ impl Definition for BitRot {
                 "instead, each loses this size at its end; with `true`, a random part",
             ),
         ]
-    }
-
-    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
-        self.bits.and(self.truncate.0).map(|_| ("has both bits and truncate", "one of them"))
     }
 }
 

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use loadgen_cluster::{ClockControl, Cluster, Driver, WrongClock};
+use loadgen_cluster::{ClockControl, Cluster, WrongClock};
 use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, NodeKind, Setting},
+    fault::{
+        Capability, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Properties, Setting, Site,
+    },
     keys::format::*,
 };
 
@@ -28,47 +30,35 @@ pub struct Clock {
 }
 
 impl Definition for Clock {
-    fn name(&self) -> &'static str {
-        "clock"
-    }
-
-    fn about(&self) -> &'static str {
-        "its clocks are wrong, too fast or too slow, or stand still"
-    }
-
-    fn participle(&self) -> &'static str {
-        "given wrong clocks"
-    }
-
-    fn is_tolerable(&self) -> bool {
-        true
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Clock
-    }
-
-    fn unavailable(&self, driver: Driver) -> Option<&'static str> {
+    fn properties(&self) -> Properties {
         let offset = self.ahead.abs_diff(self.behind);
-        let unsupported = if driver == Driver::Simulated {
-            None
-        } else if self.speed != Speed::default() {
-            Some("only the clocks of simulated nodes have a speed; use ahead, behind or stopped")
-        } else if offset > MAX_REAL_OFFSET || !offset.is_zero() && offset.as_millis() == 0 {
-            Some("the clocks of real nodes move by 1 ms to 50 years")
-        } else {
-            None
-        };
-        self.capability().missing_with(driver, NodeKind::Veil).or(unsupported)
+        let is_out_of_range = offset > MAX_REAL_OFFSET || !offset.is_zero() && offset.as_millis() == 0;
+        let no_speed = "only the clocks of simulated nodes have a speed; use ahead, behind or stopped";
+        let is_right = self.ahead == self.behind && self.speed == Speed::default() && !self.stopped;
+        Properties {
+            name: "clock",
+            about: "its clocks are wrong, too fast or too slow, or stand still",
+            participle: "given wrong clocks",
+            is_tolerable: true,
+            capability: Capability::Clock,
+            only_simulated: (self.speed != Speed::default())
+                .then_some(no_speed)
+                .or(is_out_of_range.then_some("the clocks of real nodes move by 1 ms to 50 years")),
+            partly_only_simulated: Some(no_speed),
+            contradiction: is_right.then_some((
+                "does not change the clocks",
+                "ahead, behind, stopped, or a speed that is not 1",
+            )),
+            ..Properties::DEFAULT
+        }
     }
 
-    fn partly_unavailable(&self, driver: Driver) -> Option<&'static str> {
-        Self { speed: Speed(2.0), ..*self }.unavailable(driver)
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
         let off_ms = self.ahead.as_millis() as i64 - self.behind.as_millis() as i64;
-        Box::new(ClockSkew { node, wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped } })
+        Box::new(ClockSkew {
+            node: site.node,
+            wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped },
+        })
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -89,11 +79,6 @@ impl Definition for Clock {
                 "the wall clock is frozen; timers keep running",
             ),
         ]
-    }
-
-    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
-        let is_right = self.ahead == self.behind && self.speed == Speed::default() && !self.stopped;
-        is_right.then_some(("does not change the clocks", "ahead, behind, stopped, or a speed that is not 1"))
     }
 
     fn draw(&mut self, dice: &mut Dice) {
@@ -157,6 +142,7 @@ impl Effect for ClockSkew {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_cluster::Driver;
     use rand::SeedableRng as _;
     use rand_chacha::ChaCha8Rng;
 
@@ -169,8 +155,8 @@ mod tests {
             Clock { behind: 2 * MAX_REAL_OFFSET, ..Clock::default() },
             Clock { ahead: Duration::from_micros(10), ..Clock::default() },
         ] {
-            assert!(clock.unavailable(Driver::Process).is_some());
-            assert_eq!(clock.unavailable(Driver::Simulated), None);
+            assert!(clock.properties().unavailable(Driver::Process).is_some());
+            assert_eq!(clock.properties().unavailable(Driver::Simulated), None);
         }
     }
 
@@ -182,7 +168,10 @@ mod tests {
         for _ in 0..50 {
             let mut clock = Clock::default();
             clock.draw(&mut dice);
-            assert_eq!((clock.unavailable(Driver::Process), clock.contradiction()), (None, None));
+            assert_eq!(
+                (clock.properties().unavailable(Driver::Process), clock.properties().contradiction),
+                (None, None)
+            );
         }
     }
 }

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use loadgen_cluster::disk::DiskFault;
-use veil_types::NodeId;
 
 use super::disturbance::disturbance;
 use crate::{
     document::{Invalid, Item, time},
-    fault::{Capability, Definition, Dice, Effect, FaultKey, Setting},
+    fault::{Capability, Definition, Dice, Effect, FaultKey, Properties, Setting, Site},
     keys::format::*,
 };
 
@@ -20,28 +19,21 @@ pub struct DiskHang {
 }
 
 impl Definition for DiskHang {
-    fn name(&self) -> &'static str {
-        "disk_hang"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "disk_hang",
+            about: "writes to its disk hang for a while",
+            participle: "kept waiting by its disk",
+            capability: Capability::Disk,
+            is_local_outage: true,
+            // When the disk is healed, the last write and its sync may both still hang.
+            added_recovery: 2 * self.stall.0,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "writes to its disk hang for a while"
-    }
-
-    fn participle(&self) -> &'static str {
-        "kept waiting by its disk"
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Disk
-    }
-
-    fn is_local_outage(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        disturbance(node, DiskFault::Hang(self.stall.0))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        disturbance(site.node, DiskFault::Hang(self.stall.0))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -51,11 +43,6 @@ impl Definition for DiskHang {
             text().or("1500ms"),
             "how long a write hangs, at most 10 s",
         )]
-    }
-
-    /// When the disk is healed, the last write and its sync may both still hang.
-    fn recovery(&self, usually: Duration) -> Duration {
-        usually + 2 * self.stall.0
     }
 }
 

@@ -5,51 +5,31 @@ use loadgen_cluster::{Cluster, evidence::Observation};
 use veil_types::NodeId;
 
 use super::machine::{Observations, machines};
-use crate::fault::{Capability, Definition, Effect, FaultFuture, ProcessState};
+use crate::fault::{Capability, Definition, Effect, FaultFuture, ProcessState, Properties, Site};
 
 /// It has no settings.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct PowerCut;
 
 impl Definition for PowerCut {
-    fn name(&self) -> &'static str {
-        "power_cut"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "power_cut",
+            about: "it loses power and what it has not synced; started again from its folder",
+            participle: "left without power",
+            capability: Capability::Power,
+            process_state: ProcessState::Killed,
+            is_local_outage: true,
+            ends_tenure: true,
+            silences: true,
+            may_hit_majority: true,
+            waits_for_files: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "it loses power and what it has not synced; started again from its folder"
-    }
-
-    fn participle(&self) -> &'static str {
-        "left without power"
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Power
-    }
-
-    fn process_state(&self) -> ProcessState {
-        ProcessState::Killed
-    }
-
-    fn is_local_outage(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(PowerLoss { node, observed: Observations::default() })
-    }
-
-    fn ends_tenure(&self) -> bool {
-        true
-    }
-
-    fn silences(&self) -> bool {
-        true
-    }
-
-    fn may_hit_majority(&self) -> bool {
-        true
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(PowerLoss { node: site.node, observed: Observations::default() })
     }
 }
 

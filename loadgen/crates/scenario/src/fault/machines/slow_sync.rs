@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use loadgen_cluster::disk::DiskFault;
-use veil_types::NodeId;
 
 use super::{disk_hang::Stall, disturbance::disturbance};
 use crate::{
-    fault::{Capability, Definition, Effect, FaultKey},
+    fault::{Capability, Definition, Effect, FaultKey, Properties, Site},
     keys::format::*,
 };
 
@@ -25,35 +24,23 @@ impl Default for SlowSync {
 }
 
 impl Definition for SlowSync {
-    fn name(&self) -> &'static str {
-        "slow_sync"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "slow_sync",
+            about: "every sync of its disk takes longer",
+            participle: "given a disk with slow syncs",
+            capability: Capability::Disk,
+            not_simulated: Some("use disk_hang or cluster.slow_disk there"),
+            added_recovery: self.stall.0,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "every sync of its disk takes longer"
-    }
-
-    fn participle(&self) -> &'static str {
-        "given a disk with slow syncs"
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Disk
-    }
-
-    fn not_simulated(&self, _: u32) -> Option<&'static str> {
-        Some("use disk_hang or cluster.slow_disk there")
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        disturbance(node, DiskFault::SlowSync(self.stall.0))
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        disturbance(site.node, DiskFault::SlowSync(self.stall.0))
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![FaultKey::new("stall", &mut self.stall, text(), "the same for a sync, by default 100 ms")]
-    }
-
-    fn recovery(&self, usually: Duration) -> Duration {
-        usually + self.stall.0
     }
 }

@@ -3,7 +3,7 @@
 use loadgen_cluster::{Cluster, DriverError, operator::Action};
 use veil_types::NodeId;
 
-use crate::fault::{Capability, Definition, Effect, FaultFuture, FaultKind};
+use crate::fault::{Capability, Definition, Effect, FaultFuture, FaultKind, Properties, Site};
 
 #[derive(Debug, Clone, PartialEq)]
 struct Command {
@@ -25,33 +25,21 @@ impl crate::Cluster {
 }
 
 impl Definition for Command {
-    fn name(&self) -> &'static str {
-        self.name
+    fn properties(&self) -> Properties {
+        Properties {
+            name: self.name,
+            about: "a command of the scenario",
+            participle: "affected by a command",
+            capability: Capability::Command,
+            heals_by_itself: !self.has_heal,
+            // Its commands may need, or disturb, any node.
+            affected: |nodes| nodes,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "a command of the scenario"
-    }
-
-    fn participle(&self) -> &'static str {
-        "affected by a command"
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Command
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Commands { name: self.name, node })
-    }
-
-    fn heals_by_itself(&self) -> bool {
-        !self.has_heal
-    }
-
-    /// Its commands may need, or disturb, any node.
-    fn affected(&self, nodes: usize) -> usize {
-        nodes
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Commands { name: self.name, node: site.node })
     }
 }
 

@@ -4,47 +4,30 @@ use futures_util::TryFutureExt as _;
 use loadgen_cluster::Cluster;
 use veil_types::NodeId;
 
-use crate::fault::{Definition, Effect, FaultFuture, ProcessState};
+use crate::fault::{Definition, Effect, FaultFuture, ProcessState, Properties, Site};
 
 /// It has no settings.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Pause;
 
 impl Definition for Pause {
-    fn name(&self) -> &'static str {
-        "pause"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "pause",
+            about: "SIGSTOP: connections stay open, but it does not answer; then SIGCONT",
+            participle: "paused",
+            process_state: ProcessState::Paused,
+            is_local_outage: true,
+            suits_peers: true,
+            silences: true,
+            may_hit_majority: true,
+            waits_for_calls: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "SIGSTOP: connections stay open, but it does not answer; then SIGCONT"
-    }
-
-    fn participle(&self) -> &'static str {
-        "paused"
-    }
-
-    fn process_state(&self) -> ProcessState {
-        ProcessState::Paused
-    }
-
-    fn is_local_outage(&self) -> bool {
-        true
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Pausing(node))
-    }
-
-    fn suits_peers(&self) -> bool {
-        true
-    }
-
-    fn silences(&self) -> bool {
-        true
-    }
-
-    fn may_hit_majority(&self) -> bool {
-        true
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Pausing(site.node))
     }
 }
 

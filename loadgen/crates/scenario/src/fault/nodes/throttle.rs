@@ -6,7 +6,9 @@ use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Dice, Effect, FaultFuture, FaultKey, ProcessState, Setting},
+    fault::{
+        Capability, Definition, Dice, Effect, FaultFuture, FaultKey, ProcessState, Properties, Setting, Site,
+    },
     keys::format::*,
 };
 
@@ -18,36 +20,21 @@ pub struct Throttle {
 }
 
 impl Definition for Throttle {
-    fn name(&self) -> &'static str {
-        "throttle"
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "throttle",
+            about: "it gets a share of one CPU",
+            participle: "slowed down",
+            is_tolerable: true,
+            capability: Capability::Cpu,
+            process_state: ProcessState::Slowed,
+            suits_peers: true,
+            ..Properties::DEFAULT
+        }
     }
 
-    fn about(&self) -> &'static str {
-        "it gets a share of one CPU"
-    }
-
-    fn participle(&self) -> &'static str {
-        "slowed down"
-    }
-
-    fn is_tolerable(&self) -> bool {
-        true
-    }
-
-    fn capability(&self) -> Capability {
-        Capability::Cpu
-    }
-
-    fn process_state(&self) -> ProcessState {
-        ProcessState::Slowed
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Throttling { node, share: self.share.0 })
-    }
-
-    fn suits_peers(&self) -> bool {
-        true
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Throttling { node: site.node, share: self.share.0 })
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {

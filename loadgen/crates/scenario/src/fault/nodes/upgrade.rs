@@ -5,7 +5,7 @@ use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Effect, FaultFuture, FaultKey, ProcessState, Setting},
+    fault::{Capability, Definition, Effect, FaultFuture, FaultKey, ProcessState, Properties, Setting, Site},
     keys::format::*,
 };
 
@@ -17,31 +17,25 @@ pub struct Upgrade {
 }
 
 impl Definition for Upgrade {
-    fn name(&self) -> &'static str {
-        "upgrade"
-    }
-
-    fn about(&self) -> &'static str {
-        "SIGTERM, and started again with another executable"
-    }
-
-    fn participle(&self) -> &'static str {
-        match self.to {
-            ProgramStage::Initial => "downgraded",
-            ProgramStage::Upgraded => "upgraded",
+    fn properties(&self) -> Properties {
+        Properties {
+            name: "upgrade",
+            about: "SIGTERM, and started again with another executable",
+            participle: match self.to {
+                ProgramStage::Initial => "downgraded",
+                ProgramStage::Upgraded => "upgraded",
+            },
+            capability: Capability::Programs,
+            process_state: ProcessState::Stopped,
+            heals_by_itself: true,
+            ends_tenure: true,
+            silences: true,
+            ..Properties::DEFAULT
         }
     }
 
-    fn capability(&self) -> Capability {
-        Capability::Programs
-    }
-
-    fn process_state(&self) -> ProcessState {
-        ProcessState::Stopped
-    }
-
-    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        Box::new(Upgrading { node, to: self.to })
+    fn effect(&self, site: &Site) -> Box<dyn Effect> {
+        Box::new(Upgrading { node: site.node, to: self.to })
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -51,18 +45,6 @@ impl Definition for Upgrade {
             flag().or(false),
             "go back to `cluster.program`, or to `[node]`",
         )]
-    }
-
-    fn heals_by_itself(&self) -> bool {
-        true
-    }
-
-    fn ends_tenure(&self) -> bool {
-        true
-    }
-
-    fn silences(&self) -> bool {
-        true
     }
 }
 

@@ -18,7 +18,14 @@ const SILENT: Cut = Cut::Silent;
 
 fn effect_of(kind: impl Into<FaultKind>, fake: &FakeCluster, node: NodeId) -> Box<dyn Effect> {
     let nodes: Vec<NodeId> = fake.members().iter().map(|member| member.id).collect();
-    kind.into().effect(&nodes, node)
+    kind.into().effect_among(&nodes, node)
+}
+
+#[test]
+fn the_guide_shows_a_fault_as_it_is() {
+    let guide =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/internals/extending.md"));
+    assert!(guide.unwrap().contains(include_str!("../nodes/restart.rs")));
 }
 
 fn healthy(_: NodeId) -> bool {

@@ -1,0 +1,20 @@
+//! The photo system as a system under test: its nodes and peers for any driver, and its simulation.
+
+mod credentials;
+mod database;
+mod key;
+mod membership;
+mod node_log;
+mod nodes;
+mod peers;
+pub mod settings;
+mod simulated;
+
+pub use self::{
+    credentials::Credentials,
+    membership::rejoin,
+    nodes::{ProcessCluster, VeilNodes, says_hello},
+    peers::{PeerOptions, PeerProcesses, start_peers},
+    settings::StartOptions,
+    simulated::{SimulatedCluster, first_panic, in_simulation},
+};
