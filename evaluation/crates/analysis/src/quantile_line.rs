@@ -35,7 +35,6 @@ impl QuantileLine {
     }
 
     /// The same for the load of a run, of which this many operations were answered.
-    #[doc(hidden)]
     pub fn of_run(run: &RunDirectory, answered: usize, q: f64, end_s: f64) -> Option<Self> {
         let mut maker = Maker::with_precision(answered, q, end_s, run.precision())?;
         run.rows().iter().for_each(|operation| maker.add(&operation));
@@ -68,7 +67,6 @@ impl Maker {
     }
 
     /// The same for a run that may be long.
-    #[doc(hidden)]
     pub fn with_precision(answered: usize, q: f64, end_s: f64, precision: Precision) -> Option<Self> {
         let width_s = WIDTHS_S.into_iter().find(|width_s| {
             let stretches = (end_s / width_s).max(1.0);

@@ -47,7 +47,6 @@ pub enum Cause {
     /// Nothing that was recorded explains it.
     Unexplained,
     /// The system answered with errors.
-    #[doc(hidden)]
     Errors,
 }
 

@@ -31,7 +31,6 @@ use evaluation_run::{History, RunDirectory, parallel};
 use loadgen_record::{Event, Manifest, NodeReadback, NodeSample, Readback};
 use loadgen_scenario::{HistoryCheck, OperationKind, custom::Workload};
 
-#[doc(hidden)]
 pub use self::anomalies::{Located, anomalies};
 pub use self::consistency::{diagnosed, drawings};
 use self::histories::Histories;

@@ -1,6 +1,5 @@
 //! Commands that make several runs, or compare them.
 
-#[doc(hidden)]
 pub mod capacity;
 pub mod child;
 pub mod experiment;

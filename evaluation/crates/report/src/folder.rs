@@ -32,7 +32,6 @@ pub struct Folder {
 
 impl Folder {
     /// Opens the folder at `path`. The user has named it, so it may be a link.
-    #[doc(hidden)]
     pub fn open(path: &Path) -> Result<Self, ReportError> {
         let flags = OFlags::DIRECTORY | OFlags::CLOEXEC;
         let handle = openat(CWD, path, flags, Mode::empty()).map_err(|e| failed(path, e))?;
@@ -56,7 +55,6 @@ impl Folder {
     }
 
     /// Writes a file, and replaces an existing one. An existing link is replaced, not followed.
-    #[doc(hidden)]
     pub fn put(&self, name: &str, bytes: &[u8]) -> Result<(), ReportError> {
         let (unfinished, mut file) = self.unfinished(name)?;
         let written =

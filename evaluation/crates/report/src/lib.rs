@@ -14,9 +14,7 @@ pub mod figure;
 mod finding;
 mod folder;
 mod html;
-#[doc(hidden)]
 pub mod markdown;
-#[doc(hidden)]
 pub mod page;
 mod properties;
 mod setup;
@@ -25,7 +23,6 @@ pub mod summary;
 mod tables;
 pub mod terminal;
 mod traffic;
-#[doc(hidden)]
 pub mod words;
 
 use std::{
@@ -40,7 +37,6 @@ use evaluation_analysis::{
     released,
 };
 use evaluation_run::{RunDirectory, RunDirectoryError};
-#[doc(hidden)]
 pub use folder::{Folder, check_writable};
 use loadgen_record::{file as recorded, formats, untrusted};
 
@@ -153,7 +149,6 @@ pub fn make(path: &Path) -> Result<Made, ReportError> {
 ///
 /// # Errors
 /// As for [`make`].
-#[doc(hidden)]
 pub fn make_lean(path: &Path) -> Result<Made, ReportError> {
     make_with(path, RunDirectory::open_lean, None)
 }
@@ -227,7 +222,6 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
 }
 
 /// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.
-#[doc(hidden)]
 pub fn write_figures(folder: &Folder, figures: &[Figure]) -> Result<Folder, ReportError> {
     let folder = folder.inner(file::FIGURES)?;
     for figure in figures {

@@ -22,7 +22,6 @@ const HEIGHT: usize = 19;
 const MARGIN: usize = 13;
 
 /// How much a summary shows.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
     /// What fits one screen.
@@ -37,7 +36,6 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
 }
 
 /// Like [`render`], with the request rate, the evidence for faults, and a choice of detail.
-#[doc(hidden)]
 pub fn render_run(run: &RunDirectory, assessment: &Assessment, html: &Path, detail: Detail) -> String {
     summary(assessment, Some(run), html, detail)
 }
@@ -88,7 +86,6 @@ pub fn coloured(text: String, verdict: Verdict) -> String {
 }
 
 /// Labelled rows like those of a run's summary.
-#[doc(hidden)]
 pub fn labelled(rows: &[(&str, String)]) -> String {
     let mut out = String::new();
     for (label, entry) in rows {
@@ -136,7 +133,6 @@ fn wrap(mut text: &str, width: usize) -> Vec<String> {
 }
 
 /// Cells in columns that are as wide as their widest cell.
-#[doc(hidden)]
 pub fn table(rows: &[impl AsRef<[String]>]) -> String {
     let rows: Vec<Vec<String>> =
         rows.iter().map(|row| row.as_ref().iter().map(|cell| line(cell)).collect()).collect();

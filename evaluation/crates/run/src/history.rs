@@ -38,7 +38,6 @@ pub struct History {
     /// Every operation, in order of due time.
     pub operations: Vec<Operation>,
     /// The requests and answers, for the checkers. Answered listings of images are separate.
-    #[doc(hidden)]
     pub exchanges: Exchanges,
     /// Answered listings of images.
     pub listings: Listings,
@@ -271,7 +270,6 @@ impl Release {
 
 impl RunDirectory {
     /// The release that made the run, if it had other rules than this program.
-    #[doc(hidden)]
     pub fn release(&self) -> Option<Release> {
         // Neither of them measured the machine.
         Release::of(&self.manifest).filter(|_| self.machine.is_empty())

@@ -13,7 +13,6 @@ mod exchange;
 pub mod exits;
 
 /// Tables with a faster hash function than the standard one. The checks look up every operation many times.
-#[doc(hidden)]
 pub mod hash {
     pub type HashMap<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
     pub type HashSet<T> = std::collections::HashSet<T, foldhash::fast::RandomState>;
@@ -23,16 +22,13 @@ mod listings;
 mod log;
 mod long;
 pub mod message;
-#[doc(hidden)]
 pub mod parallel;
 mod phases;
 mod quotes;
 mod reading;
 mod sample;
 mod sort;
-#[doc(hidden)]
 pub mod standard;
-#[doc(hidden)]
 pub mod synthetic;
 pub mod totals;
 pub mod unusual;
@@ -66,22 +62,17 @@ use loadgen_record::{
 use loadgen_scenario::Scenario;
 use reading::Keep;
 
-#[doc(hidden)]
 pub use answer::{Observed, Reply};
-#[doc(hidden)]
 pub use call::Call;
 pub use errors::{ErrorCount, ErrorSeries};
-#[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
 
-#[doc(hidden)]
 pub use history::Release;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
 pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use phases::Phases;
-#[doc(hidden)]
 pub use quotes::logs_around;
 pub use quotes::{LogLine, is_around};
 pub use sample::Sample;
@@ -205,7 +196,6 @@ impl RunDirectory {
     ///
     /// # Errors
     /// As for [`Self::open`].
-    #[doc(hidden)]
     pub fn open_lean(path: &Path) -> Result<Self, RunDirectoryError> {
         Self::open_keeping(path, |scenario, manifest| {
             match scenario.checks_history() || Release::of(manifest).is_some() {
@@ -227,7 +217,6 @@ impl RunDirectory {
     ///
     /// # Errors
     /// As for [`Self::open`].
-    #[doc(hidden)]
     pub fn open_as_long(path: &Path) -> Result<Self, RunDirectoryError> {
         Self::open_keeping(path, |_, _| Keep::Operations(Storage::Disk(path.to_owned())))
     }
@@ -442,7 +431,6 @@ impl RunDirectory {
     }
 
     /// What the nodes have used.
-    #[doc(hidden)]
     pub fn resources(&self) -> Resources<'_> {
         Resources {
             load: &self.scenario.load,
@@ -510,7 +498,6 @@ fn is_there(path: &Path) -> bool {
 }
 
 /// Reads and validates the scenario. Also returns its text.
-#[doc(hidden)]
 pub fn load_scenario(path: &Path) -> Result<(Scenario, String), RunDirectoryError> {
     let text = untrusted::read_text(path, MAX_SCENARIO)?;
     let name = path.display().to_string();

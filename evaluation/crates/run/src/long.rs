@@ -69,20 +69,17 @@ impl SpillingJoin {
 
 impl RunDirectory {
     /// Where an analysis keeps what grows with the number of operations.
-    #[doc(hidden)]
     pub fn storage(&self) -> &Storage {
         static MEMORY: Storage = Storage::Memory;
         self.history.spilled.as_ref().map_or(&MEMORY, |spilled| &spilled.storage)
     }
 
     /// How an analysis collects latencies.
-    #[doc(hidden)]
     pub fn precision(&self) -> Precision {
         self.storage().precision()
     }
 
     /// All operations, with those of the set-up. Unlike [`History::operations`], this also works for a long run.
-    #[doc(hidden)]
     pub fn all_rows(&self) -> Rows<'_, Operation> {
         match &self.history.spilled {
             Some(spilled) => spilled.operations.rows(),
@@ -91,14 +88,12 @@ impl RunDirectory {
     }
 
     /// The same for [`Self::load`].
-    #[doc(hidden)]
     pub fn rows(&self) -> Rows<'_, Operation> {
         let all = self.all_rows();
         all.skip(all.partition_point(Operation::is_setup))
     }
 
     /// The same for [`Self::after_warmup`].
-    #[doc(hidden)]
     pub fn rows_after_warmup(&self) -> impl Iterator<Item = Operation> + Clone {
         let rows = self.rows();
         let warmups = self.phases().warmups();
@@ -115,7 +110,6 @@ impl RunDirectory {
     }
 
     /// A copy in which each operation is changed, but is due at the same time.
-    #[doc(hidden)]
     pub fn with_operations(&self, change: impl Fn(Operation) -> Operation) -> Self {
         let mut run = self.clone();
         run.history.operations.iter_mut().for_each(|operation| *operation = change(*operation));

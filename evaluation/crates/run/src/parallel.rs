@@ -11,7 +11,6 @@ const THREADS: usize = 2;
 /// Applies `work` to each item, and returns the results in the order of the items. Items are started in this order,
 /// too: each
 /// thread takes the next one as soon as it is free.
-#[doc(hidden)]
 pub fn map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let do_some = || -> Vec<(usize, R)> {

@@ -345,7 +345,6 @@ impl CustomClient {
 
     /// Sends a node the safe ones of these requests, or else `GET /` if it may. Returns a status that says that an
     /// upstream is down.
-    #[doc(hidden)]
     pub async fn gateway_error(&self, node: usize, names: &[&str], may_ask_root: bool) -> Option<u16> {
         self.http()?.gateway_error(node, names, may_ask_root).await
     }

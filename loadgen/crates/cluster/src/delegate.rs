@@ -1,7 +1,6 @@
 //! Lets a released cluster type wrap the driver that has replaced it.
 
 /// Implements [`Cluster`](crate::Cluster) for a type by passing every call on to one of its fields.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! delegate_cluster {
     ($wrapper:ty, $field:tt) => {

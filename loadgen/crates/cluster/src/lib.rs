@@ -3,32 +3,24 @@
 //! Faults only know the trait [`Cluster`]. Each driver implements it in its own way.
 
 pub mod access;
-#[doc(hidden)]
 pub mod compose;
 mod delegate;
 mod deprecated;
 #[doc(hidden)]
 pub mod disk;
 mod driver;
-#[doc(hidden)]
 pub mod error;
-#[doc(hidden)]
 pub mod evidence;
 pub mod exec;
-#[doc(hidden)]
 pub mod launch;
 pub mod link;
-#[doc(hidden)]
 pub mod operator;
-#[doc(hidden)]
 pub mod options;
 pub mod pool;
 pub mod requests;
 pub mod retention;
 pub mod sdk;
-#[doc(hidden)]
 pub mod spec;
-#[doc(hidden)]
 pub mod supervision;
 
 pub use driver::{

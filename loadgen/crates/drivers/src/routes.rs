@@ -68,7 +68,6 @@ impl Routes {
     ///
     /// # Errors
     /// When no port is free.
-    #[doc(hidden)]
     pub async fn open(placements: &mut [Placement], at: IpAddr, seed: u64) -> Result<Self, DriverError> {
         let mut routes = Self::between(placements.iter().map(|placement| placement.id), at, seed);
         for Placement { id, direct, host, outside, ports, client_routes, .. } in placements.iter_mut() {

@@ -5,7 +5,6 @@ use veil_types::UserName;
 
 /// A key pair of a simulated user, who registers with number 0 and may change to others later. It is derived from name
 /// and number alone, so that any process can act for the user, such as a restarted load generator.
-#[doc(hidden)]
 pub fn key_pair(user: &UserName, number: u32) -> KeyPair {
     let name = user.as_str().as_bytes();
     KeyPair::from_seed(match number {

@@ -68,7 +68,6 @@ impl LatencyLog {
     }
 
     /// Has the tags use the user's own names of requests.
-    #[doc(hidden)]
     #[must_use]
     pub fn named(self, names: OperationNames) -> Self {
         Self { names: names.only_own(), ..self }

@@ -61,7 +61,6 @@ impl<'a> LatencyLines<'a> {
     }
 
     /// For a log whose tags have the user's own names of requests.
-    #[doc(hidden)]
     #[must_use]
     pub fn named(self, names: OperationNames) -> Self {
         Self { names, ..self }

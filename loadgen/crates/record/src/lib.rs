@@ -7,11 +7,9 @@
 mod bounds;
 mod call;
 pub mod calls;
-#[doc(hidden)]
 pub mod clients;
 mod count;
 mod events;
-#[doc(hidden)]
 pub mod evidence;
 pub mod file_operations;
 pub mod formats;
@@ -29,20 +27,16 @@ mod nodes;
 mod operation;
 mod operations;
 mod outcome;
-#[doc(hidden)]
 pub mod problems;
 pub mod properties;
 pub mod quantity;
 mod readback;
 pub mod redaction;
-#[doc(hidden)]
 pub mod resources;
 mod rows;
 mod stages;
 pub mod statistics;
-#[doc(hidden)]
 pub mod statuses;
-#[doc(hidden)]
 pub mod table;
 pub mod traffic;
 pub mod trials;
@@ -62,7 +56,6 @@ pub use loadgen_cluster::{
 pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};
 pub use merge::merge;
-#[doc(hidden)]
 pub use merge::merge_named;
 pub use nodes::{NodeSample, read_node_samples, write_node_samples};
 pub use operation::Operation;

@@ -33,7 +33,6 @@ pub enum MachineMetric {
     /// How fast the run and its child processes wrote to disk, MiB/s.
     OwnWriteMibS,
     /// The share of all CPUs that other processes used, including containers, or that was stolen.
-    #[doc(hidden)]
     OtherCpuPercent,
     /// A metric of a later version.
     #[serde(other)]

@@ -50,7 +50,6 @@ pub fn totals<'a>(counts: impl IntoIterator<Item = &'a StatusCount>) -> BTreeMap
 }
 
 /// The remedy for a status with which servers refuse an unknown host or path.
-#[doc(hidden)]
 pub fn addressing_hint(status: u16) -> Option<&'static str> {
     matches!(status, 400 | 404 | 421).then_some(
         "request a path that exists, and set client.headers.Host to a name that the server accepts",
@@ -58,7 +57,6 @@ pub fn addressing_hint(status: u16) -> Option<&'static str> {
 }
 
 /// Points out a load that only got such refusals, even if its rules count them as successes.
-#[doc(hidden)]
 pub fn warning(counts: &[StatusCount]) -> Option<String> {
     // A proxy adds its own errors during faults.
     let totals = totals(counts.iter().filter(|one| !is_gateway_error(one.status)));

@@ -78,7 +78,6 @@ impl Chaos {
 
 impl Cluster {
     /// Every type of fault that its scenario can name.
-    #[doc(hidden)]
     pub fn fault_types(&self) -> Vec<FaultKind> {
         let (mut built_in, own) = (FaultKind::each(), self.own_faults());
         built_in.retain(|kind| own.iter().all(|own| own.name() != kind.name()));
@@ -86,7 +85,6 @@ impl Cluster {
     }
 
     /// Gives a fault random settings that suit this cluster.
-    #[doc(hidden)]
     pub fn draw_settings(&self, kind: &mut FaultKind, rng: &mut dyn Rng) {
         let mut dice = Dice::new(rng);
         dice.nodes = self.nodes;

@@ -63,13 +63,11 @@ impl ScenarioText {
     }
 
     /// A scenario that a command line stands for.
-    #[doc(hidden)]
     pub fn generated(name: &str, text: String) -> Self {
         Self { name: name.to_owned(), text, folder: PathBuf::new() }
     }
 
     /// Adds a node if there is none, for a command that says where the nodes are.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_default_node(mut self) -> Self {
         if self.text.parse::<toml::Table>().is_ok_and(|table| !table.contains_key("node")) {
@@ -79,7 +77,6 @@ impl ScenarioText {
     }
 
     /// Adds a stage if there is none, for a command that chooses the stages itself.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_default_stages(mut self) -> Self {
         let Ok(mut table) = self.text.parse::<toml::Table>() else { return self };
@@ -136,7 +133,6 @@ impl ScenarioText {
     }
 
     /// The keys of the matrix that `changes` replace, in words.
-    #[doc(hidden)]
     pub fn overridden_axes(&self, changes: &[ScenarioChange]) -> Vec<String> {
         crate::experiment::overridden_axes(&self.text, changes)
     }

@@ -15,7 +15,6 @@ mod experiment;
 pub mod fault;
 mod file;
 mod inventory;
-#[doc(hidden)]
 pub mod keys;
 
 mod limit;
@@ -24,7 +23,6 @@ mod limit_text;
 mod load;
 mod member;
 mod operation;
-#[doc(hidden)]
 pub mod random;
 pub mod schema;
 mod settle;
@@ -48,7 +46,6 @@ pub use experiment::{Combination, Experiment};
 pub use file::ScenarioText;
 pub use inventory::{Inventory, MemberInfo, Obstacle, UnknownService};
 pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
-#[doc(hidden)]
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
 pub use load::{Arrival, FlowLoad, Images, Load, Origin, SplitError, Stage};
@@ -80,16 +77,13 @@ pub struct Scenario {
     pub pass: Pass,
 }
 
-#[doc(hidden)]
 impl Scenario {
     /// What its operations are called.
-    #[doc(hidden)]
     pub fn operation_names(&self) -> custom::OperationNames {
         self.cluster.operation_names()
     }
 
     /// The name of one of its operations.
-    #[doc(hidden)]
     pub fn operation_name(&self, operation: OperationId) -> &'static str {
         self.operation_names().of(operation)
     }
@@ -117,13 +111,11 @@ impl Scenario {
     }
 
     /// Whether checkers read its history. Those of Veil always do, even if they are not required.
-    #[doc(hidden)]
     pub fn checks_history(&self) -> bool {
         self.system().keeps_directory || !self.pass.history.is_empty()
     }
 
     /// The maximum number of operations of its load.
-    #[doc(hidden)]
     pub fn max_operations(&self) -> u64 {
         if self.checks_history() { Load::MAX_OPERATIONS } else { Load::MAX_UNCHECKED_OPERATIONS }
     }
@@ -170,13 +162,11 @@ impl Cluster {
     }
 
     /// Whether the scenario names nodes that are already running.
-    #[doc(hidden)]
     pub fn is_running(&self) -> bool {
         self.custom.as_ref().is_some_and(|custom| custom.node.is_running())
     }
 
     /// Whether a run can tell which node leads.
-    #[doc(hidden)]
     pub fn names_leader(&self) -> bool {
         self.custom.as_ref().is_none_or(|custom| custom.client.has_status)
     }

@@ -60,11 +60,9 @@ impl Load {
     /// The same without history checks.
     pub(crate) const MAX_UNCHECKED_OPERATIONS: u64 = 400_000_000;
     /// The default of [`settle_timeout`](Self::settle_timeout). Nodes that do not answer at all get no more.
-    #[doc(hidden)]
     pub const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
     /// How long a built-in system may take for each step of its set-up, and to converge after the load.
-    #[doc(hidden)]
     pub fn settle_timeout(&self) -> Duration {
         self.timeout.clamp(Self::MIN_SETTLE_TIMEOUT, Duration::from_secs(600))
     }

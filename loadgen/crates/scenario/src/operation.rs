@@ -7,7 +7,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// - the kind, which is also the name of the type that carries it out,
 /// - the name in scenarios, reports and files, which is also the name of its module in `loadgen-workload`,
 /// - its frequency relative to the others: the default, and that in the mix `everything`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! operations {
     ($to:ident) => {

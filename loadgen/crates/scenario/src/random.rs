@@ -9,7 +9,6 @@ use rand::{Rng, RngExt};
 /// So its length is odd with probability 1 - x + x²/2! - … = e⁻ˣ. In this case, accept x. Otherwise, start again and
 /// add 1 to the result. This is correct because an even length has the probability e⁻¹ overall, and e⁻⁽¹⁺ˣ⁾ = e⁻¹ e⁻ˣ.
 /// On average, a result takes about 4.3 numbers.
-#[doc(hidden)]
 pub fn exponential(rng: &mut impl Rng) -> f64 {
     let mut whole = 0.0;
     loop {

@@ -83,7 +83,6 @@ impl Scenario {
     }
 
     /// The keys that are set, and that the driver does not use, in words.
-    #[doc(hidden)]
     pub fn ignored_keys(&self) -> BTreeSet<String> {
         let (cluster, driver) = (&self.cluster, self.cluster.driver);
         let has_containers = matches!(driver, Driver::Docker | Driver::Hosts);
@@ -99,21 +98,18 @@ impl Scenario {
     }
 
     /// What the faults at some of the targets will do to links.
-    #[doc(hidden)]
     pub fn link_needs(&self, at: impl Fn(&Target) -> bool) -> LinkNeeds {
         let faults = self.faults.iter().filter(|fault| at(&fault.target));
         faults.map(|fault| fault.kind.properties().link_needs).max().unwrap_or(LinkNeeds::None)
     }
 
     /// Whether the run records the calls between its members.
-    #[doc(hidden)]
     pub fn observes_calls(&self) -> bool {
         self.cluster.custom.as_ref().is_some_and(|custom| custom.node.observes_calls)
             || self.faults.iter().any(|fault| fault.kind.requirement() == Capability::Calls)
     }
 
     /// Whether the nodes need the faulty file system, and which other Compose services do.
-    #[doc(hidden)]
     pub fn faulty_disks(&self) -> (bool, Vec<String>) {
         let mut hits_nodes = false;
         let mut services = BTreeSet::new();

@@ -253,7 +253,6 @@ impl Cluster {
     }
 
     /// The nodes that have this name, or else the service.
-    #[doc(hidden)]
     pub fn members_named(&self, name: &str) -> Vec<Member> {
         let nodes = Vec::from_iter(self.nodes_named(name).into_iter().map(Member::Node));
         let prefix = if Target::is_keyword(name) { SERVICE_PREFIX } else { "" };
@@ -261,7 +260,6 @@ impl Cluster {
     }
 
     /// The Compose service that is this node.
-    #[doc(hidden)]
     pub fn service_of(&self, node: NodeId) -> Option<&str> {
         let Source::Compose { services, .. } = self.source()? else { return None };
         services.get(node.checked_sub(1)? as usize).map(String::as_str)

@@ -10,7 +10,6 @@ mod galera;
 mod held;
 #[cfg(feature = "sql")]
 mod mariadb;
-#[doc(hidden)]
 pub mod ports;
 
 use std::sync::Arc;

@@ -26,7 +26,6 @@ const MAX_CLAIMS: usize = 8;
 static PORTS: LazyLock<Mutex<Allocator>> = LazyLock::new(|| Mutex::new(Allocator::new(std::process::id())));
 
 /// This number of members, numbered from 1, on free ports of this machine.
-#[doc(hidden)]
 pub fn members(count: usize) -> Result<Vec<Member>, SystemError> {
     let addresses = addresses(2 * count)?;
     let (clients, cluster) = addresses.split_at(count);

@@ -24,7 +24,6 @@ mod request;
 mod revoke;
 mod seal;
 mod session;
-#[doc(hidden)]
 pub mod standard;
 mod state;
 mod story;
@@ -37,10 +36,8 @@ use tokio::time::Instant;
 use veil_client::{Client, ClientError};
 use veil_directory::Refusal;
 
-#[doc(hidden)]
 pub use inbox::without_words;
 pub use names::Names;
-#[doc(hidden)]
 pub use plan::population;
 pub use plan::{Operations, Plan, Planned, Scheduled};
 pub use register::Register;

@@ -82,7 +82,6 @@ pub fn probe(model: Model) -> Option<Op> {
 
 /// An operation that the client implements, and that need not be recorded: a read, unless nothing is checked and the
 /// load only writes.
-#[doc(hidden)]
 pub fn warm_up(model: Model, load: &Load) -> Op {
     probe(model).unwrap_or_else(|| match load.sends(OperationKind::Read) {
         true => Op { f: "read", key: Some(0), value: Value::Null },

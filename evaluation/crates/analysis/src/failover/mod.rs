@@ -127,7 +127,6 @@ impl Failover {
     }
 
     /// The affected nodes by name: `n1, n3`, or the Compose service.
-    #[doc(hidden)]
     pub fn node_names(&self) -> String {
         self.labels.clone().unwrap_or_else(|| self.stored_names())
     }

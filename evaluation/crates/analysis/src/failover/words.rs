@@ -6,7 +6,6 @@ use loadgen_scenario::{custom::OperationNames, fault::FaultKind};
 use super::{Elect, Failover, Noise, Recover, Unavailable};
 
 /// `killed`, `paused`.
-#[doc(hidden)]
 pub fn participle(fault: &Failover) -> String {
     match FaultKind::named(&fault.kind) {
         Some(kind) => kind.properties().participle.to_owned(),
@@ -81,7 +80,6 @@ pub fn longest_noise(noise: &Noise) -> String {
 }
 
 /// *unavailable* in words, and whether it is no more than noise.
-#[doc(hidden)]
 pub fn or_noise(stretch: &Unavailable, names: OperationNames) -> String {
     with_name(stretch, names) + &insignificance(stretch).map(|why| format!(", {why}")).unwrap_or_default()
 }

@@ -16,7 +16,6 @@ use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
 // Public because a release had it.
 pub(crate) use self::implied::AT_THE_END;
-#[doc(hidden)]
 pub use self::windows::Windows;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},

@@ -16,7 +16,6 @@ use crate::{
 /// is healed and service is good again. If that did not happen, it lasts until a later fault has settled, if it was
 /// healed by
 /// then, or until the end of the load.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Windows {
     load: Load,

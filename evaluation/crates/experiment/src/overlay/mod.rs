@@ -202,7 +202,6 @@ pub fn make(runs: &[PathBuf], out: Option<&Path>) -> Result<Made, OverlayError> 
 ///
 /// # Errors
 /// As for [`make`].
-#[doc(hidden)]
 pub fn make_lean(runs: &[PathBuf], out: Option<&Path>) -> Result<Made, OverlayError> {
     make_with(runs, out, RunDirectory::open_lean)
 }

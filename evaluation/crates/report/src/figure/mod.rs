@@ -22,7 +22,6 @@ pub(crate) mod tenure;
 pub(crate) mod theme;
 mod timeline;
 
-#[doc(hidden)]
 pub use capacity::{CapacityPoint, capacity};
 pub use drawing::Drawing;
 pub use ecdf::LEAST as LEAST_FOR_ECDF;

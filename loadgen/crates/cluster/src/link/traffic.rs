@@ -12,7 +12,6 @@ use super::{Lane, Shape};
 
 /// What has happened on a directed link since the start, without the run's own probes. A driver leaves at 0 what it does
 /// not count.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Traffic {
     /// Packets that were dropped.

@@ -35,7 +35,6 @@ impl Judged {
     ///
     /// # Errors
     /// If its records cannot be read.
-    #[doc(hidden)]
     pub fn with_storage(
         folder: &Path,
         scenario: &Scenario,

@@ -147,7 +147,6 @@ impl Population {
     }
 
     /// Counts operations of this scenario, without the time that they spent in `stalls`.
-    #[doc(hidden)]
     pub fn of_scenario(
         operations: impl IntoIterator<Item = Operation>,
         scenario: &Scenario,

@@ -111,7 +111,6 @@ impl Stalls {
     }
 
     /// The same for a run that may keep the rules of an earlier release. `operations` replaces those of `recordings`.
-    #[doc(hidden)]
     pub fn by_rules(
         recordings: Recordings<'_>,
         operations: Rows<'_, Operation>,
@@ -186,19 +185,16 @@ impl Stalls {
     }
 
     /// For how much of some time the run itself kept the machine busy, s.
-    #[doc(hidden)]
     pub fn own_load_s(&self, from_s: f64, to_s: f64) -> f64 {
         self.own.overlap_s(from_s, to_s)
     }
 
     /// Whether the disk was busy with the run's own data at some moment.
-    #[doc(hidden)]
     pub fn is_flushing(&self, at_s: f64) -> bool {
         self.flushing.contains(at_s)
     }
 
     /// Whether it is known when the load generator was so late. If not, nothing can be subtracted, and all is in doubt.
-    #[doc(hidden)]
     pub fn locates(&self, late_ms: f64) -> bool {
         2.0 * self.longest_pause_ms() >= late_ms
     }
@@ -294,7 +290,6 @@ impl Stalls {
     }
 
     /// The same stalls, with all that casts doubt on a failure: that competition, and pauses of the load generator.
-    #[doc(hidden)]
     pub fn with_doubts(&self) -> Self {
         Self {
             doubts_contended: true,

@@ -3,7 +3,6 @@
 mod calls;
 mod compose;
 mod end;
-#[doc(hidden)]
 pub mod examples;
 mod faults;
 mod har;
@@ -12,7 +11,6 @@ pub mod node;
 mod scenario;
 mod shell;
 mod supervisor;
-#[doc(hidden)]
 pub mod trial;
 mod trust;
 mod values;
@@ -33,7 +31,6 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use tokio::sync::watch;
 use veil_env::network::address::AddressList;
 
-#[doc(hidden)]
 pub use self::scenario::StageOptions;
 pub use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
@@ -50,7 +47,6 @@ use crate::{Retention, RunError, RunOptions, WatchOptions, live::DisplayMode, ru
 /// How long interrupted work may take to finish.
 const ENDING: Duration = Duration::from_secs(2);
 /// What `--version` prints.
-#[doc(hidden)]
 pub static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
     veil_node::version_text(loadgen_record::formats::ALL.iter().map(|format| StoredFormat {
         name: format.file,
@@ -178,7 +174,6 @@ pub type Reseed = fn(u64);
 
 impl RunArgs {
     /// The options for a run of this scenario.
-    #[doc(hidden)]
     pub fn into_options(self, scenario: Scenario) -> anyhow::Result<RunOptions> {
         let name = self.name();
         let Self { scenario: _, output: out, watch, nodes, trust, keep_data } = self;

@@ -93,7 +93,6 @@ pub struct ScenarioArgs {
 }
 
 /// What `--rate`, `--duration` and `--warmup` say, for a command that chooses the stages itself.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StageOptions {
     /// Both ends of the range. They are equal for a single rate.
@@ -122,13 +121,11 @@ impl ScenarioArgs {
     }
 
     /// Reads and changes a scenario that need not have stages.
-    #[doc(hidden)]
     pub fn scenario_for_search(&self) -> Result<Scenario, ScenarioError> {
         self.experiment_of(&self.text()?.with_default_stages())?.only()
     }
 
     /// The same with its `[hunt]`, and the changes that the options make.
-    #[doc(hidden)]
     pub fn scenario_for_hunt(&self) -> Result<(Scenario, HuntSettings, Vec<ScenarioChange>), ScenarioError> {
         let text = self.text()?.with_default_stages();
         let changes = self.all_changes(&text)?;
@@ -136,7 +133,6 @@ impl ScenarioArgs {
     }
 
     /// Takes out the options for stages, which then leave the scenario unchanged. Faults no longer need a time.
-    #[doc(hidden)]
     pub fn take_stage_options(&mut self) -> Result<StageOptions, ScenarioError> {
         // Any scenario will do to read and check them.
         let text = ScenarioText::default();
@@ -160,13 +156,11 @@ impl ScenarioArgs {
     }
 
     /// Whether `--duration` is given.
-    #[doc(hidden)]
     pub fn has_duration(&self) -> bool {
         self.duration.is_some()
     }
 
     /// Whether an option sets the rate.
-    #[doc(hidden)]
     pub fn has_rate(&self) -> bool {
         self.rate.is_some() || self.set.iter().any(|(key, _)| key.starts_with("load.stages"))
     }

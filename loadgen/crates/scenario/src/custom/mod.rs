@@ -31,7 +31,6 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use toml::{Table, Value};
 
-#[doc(hidden)]
 pub use self::{
     actions::ActionCommand,
     checks::Check,

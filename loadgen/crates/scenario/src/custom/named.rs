@@ -72,7 +72,6 @@ impl OperationNames {
 }
 
 /// The requests of a load test.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NamedRequests {
     pub(super) names: &'static [&'static str],

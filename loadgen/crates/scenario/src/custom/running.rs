@@ -14,7 +14,6 @@ pub(super) const NAMES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "
 pub type Address = (String, Vec<(String, u16)>);
 
 /// Where a node serves its clients.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     /// Its host, without brackets, and its ports.
@@ -26,7 +25,6 @@ pub struct Endpoint {
 }
 
 /// The address of a node cannot be used.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 pub enum AddressError {
     /// It cannot be filled in.
@@ -41,7 +39,6 @@ pub enum AddressError {
 ///
 /// # Errors
 /// If it is none, or its host is a number. The standard reads `8080` as the address 0.0.31.144, which nobody means.
-#[doc(hidden)]
 pub fn parse_url(text: &str, default_scheme: &str) -> Result<Url, String> {
     let text = text.trim();
     let has_scheme =

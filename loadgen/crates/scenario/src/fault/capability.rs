@@ -10,7 +10,6 @@ use self::NodeKind::{BuiltIn, Commands, Compose, Image, Running, Veil};
 use crate::Cluster;
 
 /// What a fault needs to control.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Capability {
     /// Signals and restarts.

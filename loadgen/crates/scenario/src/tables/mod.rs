@@ -132,7 +132,6 @@ impl Scenario {
     }
 
     /// The same for a file that others may see. It takes its secrets from the [environment](Self::secret_variables).
-    #[doc(hidden)]
     pub fn to_redacted_toml(&self) -> String {
         let mut redacted = self.clone();
         redacted.cluster.custom = self.cluster.custom.as_ref().map(|custom| Box::new(custom.redacted()));
@@ -140,7 +139,6 @@ impl Scenario {
     }
 
     /// The environment variables that [`Self::to_redacted_toml`] names in the place of secrets.
-    #[doc(hidden)]
     pub fn secret_variables(&self) -> BTreeMap<String, String> {
         self.cluster.custom.as_ref().map(|custom| custom.secret_variables()).unwrap_or_default()
     }

@@ -56,7 +56,6 @@ pub async fn wait_for_leader(client: &Client) -> Result<(), SetUpError> {
 ///
 /// # Errors
 /// If no node answers in time, or none of them leads.
-#[doc(hidden)]
 pub async fn wait_for_leader_within(client: &Client, limit: Duration) -> Result<(), SetUpError> {
     let mut leadership = client.leadership();
     let mut reached = client.reached();

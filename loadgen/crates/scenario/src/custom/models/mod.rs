@@ -58,19 +58,14 @@ models! {
     /// Reads and writes, whose answers are not checked.
     Load load,
     /// A queue that delivers every message.
-    #[doc(hidden)]
     Queue queue,
     /// Transactions on registers.
-    #[doc(hidden)]
     RwRegister rw_register,
     /// A generator of IDs.
-    #[doc(hidden)]
     UniqueIds unique_ids,
     /// A lock.
-    #[doc(hidden)]
     Mutex mutex,
     /// The user's own programs.
-    #[doc(hidden)]
     Commands commands,
 }
 

@@ -34,7 +34,6 @@ pub(super) const DISCOVERED: &str = "veil.secrets";
 const OWN_KEYS: [&str; 4] = ["headers", "env", "form", "values"];
 
 /// Whether a variable, header or field of this name holds a secret.
-#[doc(hidden)]
 pub fn is_secret_name(name: &str) -> bool {
     let mut spaced = String::new();
     for (previous, c) in " ".chars().chain(name.chars()).zip(name.chars()) {
@@ -76,7 +75,6 @@ fn form_decoded(text: &str) -> String {
 }
 
 /// Values that must not be written anywhere.
-#[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct Secrets {
     values: Vec<String>,
