@@ -100,6 +100,8 @@ pub struct Options {
     pub on_login: Box<dyn Fn(LoggedIn) + Send + Sync>,
     /// Without one, the peer keeps its client.
     pub route: Option<Box<dyn Route>>,
+    /// Whether the peer ends with its session, even after an expiry or a restore.
+    pub stays_logged_out: bool,
 }
 
 /// Runs a user's peer until `end` completes.
@@ -118,6 +120,7 @@ pub async fn run(
         on_returning: Box::new(drop),
         on_login: Box::new(drop),
         route: None,
+        stays_logged_out: false,
     };
     run_with(me, settings, options, on_event, end).await
 }
@@ -152,7 +155,7 @@ pub async fn run_with(
     while let Ended::Session { saw_outage } = Box::pin(run_session(&mut peer, &me, &mut end)).await? {
         me = tokio::select! {
             () = &mut end => break,
-            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage)) => next?,
+            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, peer.options.stays_logged_out)) => next?,
         };
         (peer.options.on_login)(me.clone());
     }

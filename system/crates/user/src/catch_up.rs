@@ -22,7 +22,7 @@ use veil_directory::{
     },
 };
 use veil_env::{moment, os_error::with_causes, system_clock};
-use veil_types::{ImageId, RequestId, text::best_matches};
+use veil_types::{ImageId, RequestId};
 use veil_wire::client::NewImage;
 
 use self::{
@@ -30,7 +30,7 @@ use self::{
     report::Report,
 };
 use crate::{
-    Album, Focus, LoggedIn, Sharing, UserError,
+    Focus, LoggedIn, Sharing, UserError, UserOrGroup,
     journal::{Noted, State},
     split_title,
 };
@@ -142,7 +142,14 @@ impl LoggedIn {
         let refused = self.reregister(is_missing, refused, report).await?;
         if has_begun {
             let own = self.own_titles().await?;
-            intent.views.retain(|image, _| own.contains_key(image));
+            for (image, viewers) in intent.views.extract_if(.., |image, _| !own.contains_key(image)) {
+                let revoked = viewers
+                    .iter()
+                    .filter(|(_, views)| **views == Some(0) && !intent.withdrawn.contains_key(&image));
+                for (whom, _) in revoked {
+                    report.add(format!("lost, with your revocation for {whom}; if it returns, take care not to share it again"), &format!("image {image}"));
+                }
+            }
             // Before the moves, so that former viewers learn no new title.
             let revoked = self.repeat_views(&intent, report).await?;
             self.repeat_moves(&intent, &own, report).await?;
@@ -181,11 +188,9 @@ impl LoggedIn {
                         report.add_photo("taken back from everybody again", &details.title);
                         continue;
                     }
-                    // In the journal, this must not follow the undeletion.
-                    refusal_of(self.client.withdraw(withdraw).timeout(self.timeout).await)?;
-                } else {
-                    self.withdraw_all(&[details.image]).await?;
                 }
+                // The journal keeps the time of the decision, which an undeletion may have followed.
+                refusal_of(self.client.withdraw(withdraw).timeout(self.timeout).await)?;
                 report.add_photo("deleted again", &details.title);
             }
         }
@@ -259,18 +264,19 @@ impl LoggedIn {
         Ok(self.own_images().await?.into_iter().map(|line| (line.image, line.title)).collect())
     }
 
-    /// The album that this device last gave this name. A restore may have undone that.
-    pub(crate) async fn album_renamed_to(&self, name: &str) -> Result<Option<Album>, UserError> {
-        let mut intent = Intent::default();
-        self.journal().changes()?.into_iter().for_each(|entry| intent.add(entry));
-        let ids = best_matches(name, Vec::from_iter(intent.renamed), |(_, name)| name);
-        let [(id, _)] = ids[..] else { return Ok(None) };
-        for album in Album::all(self.own_images().await?) {
-            if self.album_id(&album).await? == Some(id) {
-                return Ok(Some(album));
-            }
+    /// Records the grants of these images as revoked that this device has made, and a restore has lost.
+    pub(crate) async fn revoke_lost_grants(
+        &self,
+        images: &[ImageId],
+        from: Option<&UserOrGroup>,
+    ) -> Result<(), UserError> {
+        let (mut made, mut wanted) = (Intent::default(), Intent::default());
+        self.journal().changes()?.into_iter().for_each(|entry| made.add(entry));
+        for (image, viewers) in images.iter().filter_map(|image| made.views.remove_entry(image)) {
+            let meant = viewers.into_keys().filter(|whom| from.is_none_or(|from| from == whom));
+            meant.for_each(|whom| wanted.set(image, whom, 0));
         }
-        Ok(None)
+        self.repeat_views(&wanted, &mut Report::default()).await.map(drop)
     }
 
     /// Returns the images that were taken back from somebody.

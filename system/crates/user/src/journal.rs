@@ -5,6 +5,7 @@
 //! | `changes`, `changes.old` | a line of JSON for each change of access |
 //! | `receipts/ID` | the [`Receipt`] of an own image; empty once it is withdrawn |
 //! | `checkpoint` | the latest [`Checkpoint`] of the directory that this device has seen |
+//! | `checkpoint.change` | the first one after its last change |
 //! | `state` | the restores that were dealt with |
 
 use std::{
@@ -98,13 +99,22 @@ impl Journal {
         changed("changes").max(changed("receipts"))
     }
 
-    pub(crate) fn checkpoint(&self) -> Result<Option<Checkpoint>, FileError> {
-        Ok(serde_json::from_slice(&read(&self.folder.join("checkpoint"))?).ok())
+    /// The first checkpoint after this device's last change, and the latest one.
+    pub(crate) fn checkpoints(&self) -> Result<[Option<Checkpoint>; 2], FileError> {
+        let read = |name| read(&self.folder.join(name)).map(|bytes| serde_json::from_slice(&bytes).ok());
+        Ok([read("checkpoint.change")?, read("checkpoint")?])
     }
 
     pub(crate) fn store_checkpoint(&self, checkpoint: &Checkpoint) -> Result<(), FileError> {
         // The account may have been deleted meanwhile.
-        if self.exists() { write(&self.folder.join("checkpoint"), checkpoint) } else { Ok(()) }
+        if !self.exists() {
+            return Ok(());
+        }
+        let first = self.folder.join("checkpoint.change");
+        if fs::metadata(&first).and_then(|file| file.modified()).ok() <= self.last_change() {
+            write(&first, checkpoint)?;
+        }
+        write(&self.folder.join("checkpoint"), checkpoint)
     }
 
     /// Whether this device has had a receipt for an image, or has deleted it.

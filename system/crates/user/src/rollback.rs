@@ -1,6 +1,11 @@
 //! Notices that the directory has gone back in time, by its [checkpoints](veil_directory::extension::rollback).
 
-use veil_directory::extension::rollback::{NextCheckpoint, RecordRollback};
+use veil_client::ClientError;
+use veil_directory::{
+    Refusal,
+    extension::rollback::{NextCheckpoint, RecordRollback},
+};
+use veil_env::{os_error::with_causes, system_clock};
 use veil_types::UserName;
 
 use crate::{Device, LoggedIn, UserError, journal::Journal};
@@ -11,17 +16,22 @@ impl Device {
         if !journal.exists() {
             return Ok(false);
         }
-        let last = journal.checkpoint()?;
+        let [first, last] = journal.checkpoints()?;
         let next = match client.query(NextCheckpoint { last }).timeout(self.timeout).await {
             Err(error) if error.needs_upgrade() => return Ok(false),
             next => next?,
         };
-        match (last, next) {
-            (Some(proof), None) => client.execute(RecordRollback { proof }).timeout(self.timeout).await?,
-            (_, Some(new)) if last.is_none_or(|last| new.replaces(&last, veil_env::system_clock()())) => {
+        match next {
+            // If the cluster was resumed with a slow clock, the two lie in different gaps.
+            None => {
+                for proof in first.into_iter().chain(last) {
+                    client.execute(RecordRollback { proof }).timeout(self.timeout).await?;
+                }
+            }
+            Some(new) if last.is_none_or(|last| new.replaces(&last, system_clock()())) => {
                 journal.store_checkpoint(&new)?;
             }
-            _ => {}
+            Some(_) => {}
         }
         Ok(next.is_none())
     }
@@ -33,5 +43,36 @@ impl LoggedIn {
     #[doc(hidden)]
     pub async fn check_history(&self) -> Result<bool, UserError> {
         self.device().check_history(&self.user).await
+    }
+
+    /// Repeats the revocations that a restore has lost, before a decision relies on them. After a rollback, it fails
+    /// like any request of a session that has ended.
+    pub(crate) async fn ensure_revocations_hold(&self) -> Result<(), ClientError> {
+        let checked = async {
+            let journal = self.journal();
+            // This runs for every photo of a folder, so it stores no checkpoint.
+            if let [_, last @ Some(_)] = journal.checkpoints()? {
+                let next = self.client.query(NextCheckpoint { last }).timeout(self.timeout).await?;
+                if next.is_none() {
+                    self.check_history().await?;
+                    return Err(ClientError::Refused(Refusal::NoSession).into());
+                }
+            }
+            if journal.is_check_due() {
+                Box::pin(self.catch_up())
+                    .await?
+                    .iter()
+                    .for_each(|line| veil_env::warn!("{}", veil_types::one_line(line)));
+            }
+            Ok(())
+        };
+        match checked.await {
+            Err(UserError::Client(error)) if !error.needs_upgrade() => return Err(error),
+            Err(error) => {
+                veil_env::warn!("cannot check for changes lost in a restore: {}", with_causes(&error));
+            }
+            Ok(()) => {}
+        }
+        Ok(())
     }
 }

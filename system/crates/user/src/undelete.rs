@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use veil_client::ClientError;
 use veil_directory::extension::recovery::Undelete;
-use veil_types::UserName;
+use veil_types::{ImageId, UserName};
 use veil_wire::client::inventory::Recoverable;
 
 use crate::{LoggedIn, UserError};
@@ -49,6 +49,11 @@ impl LoggedIn {
             }
         }
         Ok(found.into_values().collect())
+    }
+
+    /// Whether one of these images came back from a keeper, and so has lost the record of its revocations.
+    pub(crate) async fn has_recovered(&self, images: &[ImageId]) -> Result<bool, ClientError> {
+        Ok(self.sharing(images).await?.iter().any(|one| one.details.revision >= Undelete::MIN_REVISION))
     }
 
     /// Registers the image again, without viewers. The user's peer then fetches its file.

@@ -204,7 +204,9 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
         Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
-    keep(me, settings, args.quota, &who, |_| {}).await
+    // A session that the cluster has not confirmed may have been revoked.
+    let stays_logged_out = args.stay_logged_out && me.is_cluster_away().await;
+    keep(me, settings, args.quota, stays_logged_out, &who, |_| {}).await
 }
 
 /// The session in which a peer starts. If it has ended, the key on this device begins another one.
@@ -233,6 +235,7 @@ pub(crate) async fn keep(
     me: LoggedIn,
     settings: Settings,
     quota: Option<u64>,
+    stays_logged_out: bool,
     who: &UserArgs,
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
@@ -263,7 +266,14 @@ pub(crate) async fn keep(
     });
     let told = news.clone();
     let on_login = Box::new(move |me| told.note_login(me));
-    let options = Options { quota, on_report, on_returning, on_login, route: Some(who.cluster.route()?) };
+    let options = Options {
+        quota,
+        on_report,
+        on_returning,
+        on_login,
+        stays_logged_out,
+        route: Some(who.cluster.route()?),
+    };
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;

@@ -32,12 +32,12 @@ impl LoggedIn {
             Ok(_) => return Ok(me),
         }
         let Self { user, home, .. } = &me;
-        if when == Relogin::Never {
-            return Err(UserError::NotLoggedIn { user: user.clone() });
-        }
         let device = Device { client: me.client.without_session(), ..me.device() };
         // The session may be newer than what a rollback has left.
         device.check_history(user).await?;
+        if when == Relogin::Never {
+            return Err(UserError::NotLoggedIn { user: user.clone() });
+        }
         let repeated = device.reconcile_key(user).await?;
         if let Some(repeated) = repeated {
             veil_env::warn!("{}", repeated.explain(user));

@@ -105,6 +105,7 @@ impl LoggedIn {
         user: &UserName,
         views: Option<u32>,
     ) -> Result<Approval, ClientError> {
+        self.ensure_revocations_hold().await?;
         let mut requests = self.view_requests().await?.into_iter();
         let found = requests.find(|(of, by, _)| (*of, by) == (image, user));
         let (_, _, ask) = found.ok_or_else(|| Refusal::NoRequest { image, user: user.clone() })?;
@@ -128,7 +129,9 @@ impl LoggedIn {
             let left = own.map_or(0, |grant| grant.left);
             // The grants of groups only count if the user has none.
             let grants = own.map_or(grants, |own| vec![own]);
-            let is_taken_back = is_album && !grants.is_empty() && grants.iter().all(is_revoked);
+            let is_taken_back = is_album
+                && grants.iter().all(is_revoked)
+                && (!grants.is_empty() || self.has_recovered(&[id]).await?);
             let has_run_out = is_album && grants.iter().all(|grant| grant.left == 0);
             let is_uncertain =
                 has_run_out && !is_taken_back && grants.iter().any(|grant| grant.ending.is_none());

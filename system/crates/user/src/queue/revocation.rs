@@ -3,18 +3,19 @@
 //! They are idempotent, and look up what they apply to when they are carried out. Their file lies beside that of the other
 //! changes, so that earlier releases can still read that one. Both share one sequence of numbers.
 
-use std::{fmt, fs, io::ErrorKind};
+use std::{collections::BTreeSet, fmt, fs, io::ErrorKind};
 
 use serde::{Deserialize, Serialize};
 use veil_client::ClientError;
 use veil_directory::{
     Block, Change, EndSession, EndSessions, Refusal, RemoveMember, RevokeInvitation, Role, SetRole,
+    extension::album::split_title,
 };
 use veil_env::{FileError, files::secret, moment, os_error::with_causes, system_clock};
 use veil_types::{GroupName, ImageId, UserName, count_of, text::best_matches};
 
 use super::{MAX_WAITING, Queue, file};
-use crate::{Album, LoggedIn, UserError, UserOrGroup, device::pending::Turn};
+use crate::{LoggedIn, UserError, UserOrGroup, device::pending::Turn};
 
 const NAME: &str = "revocations";
 
@@ -112,12 +113,11 @@ impl LoggedIn {
             }
             Revocation::Views(images, from) => return self.take_back(&images, from).await,
             Revocation::Album(name, from) => {
-                let mut albums =
-                    best_matches(&name, Album::all(self.own_images().await?), |album| &album.name);
-                if albums.is_empty() {
-                    albums.extend(self.album_renamed_to(&name).await?);
-                }
-                let images = Vec::from_iter(only(albums)?.photos.iter().map(|line| line.image));
+                let own = self.own_images().await?;
+                let albums = BTreeSet::from_iter(own.iter().filter_map(|line| split_title(&line.title).0));
+                let album = only(best_matches(&name, Vec::from_iter(albums), |album| album))?;
+                let photos = own.iter().filter(|line| split_title(&line.title).0 == Some(album));
+                let images = Vec::from_iter(photos.map(|line| line.image));
                 return self.take_back(&images, from).await;
             }
             Revocation::Member(group, member) => RemoveMember { admin: user, group, member }.into(),
@@ -168,7 +168,11 @@ impl LoggedIn {
                 done => done?,
             }
         }
-        Ok(())
+        if self.journal().state()?.restores.is_empty() {
+            Ok(())
+        } else {
+            self.revoke_lost_grants(images, from.as_ref()).await
+        }
     }
 }
 

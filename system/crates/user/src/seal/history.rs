@@ -9,7 +9,6 @@ use veil_directory::{
     extension::{
         access::{SealedAs, SealedFrom},
         album::Ending,
-        recovery::Undelete,
     },
 };
 use veil_types::ImageId;
@@ -38,6 +37,9 @@ impl LoggedIn {
         title: &str,
         viewers: Vec<UserOrGroup>,
     ) -> Result<PhotoHistory, ClientError> {
+        if !viewers.is_empty() {
+            self.ensure_revocations_hold().await?;
+        }
         let (mut same, similar) = self.images_of(photo).await?;
         let noted = self.sealed_before(photo, title);
         let hint = noted.filter(|_| same.is_empty());
@@ -46,10 +48,7 @@ impl LoggedIn {
         let mut new = viewers.clone();
         new.retain(|whom| grants.iter().all(|grant| grant.whom != *whom));
         let mut taken_back = self.taken_back(&grants, viewers).await?;
-        // An image that came back from a keeper has lost the record of its revocations.
-        if !new.is_empty()
-            && self.sharing(&all).await?.iter().any(|one| one.details.revision >= Undelete::MIN_REVISION)
-        {
+        if !new.is_empty() && self.has_recovered(&all).await? {
             taken_back.extend(new);
         }
         let (album, name) = split_title(title);
