@@ -301,7 +301,7 @@ convert!(Failover = evaluation_analysis::failover::Failover {
     index, kind, target, nodes, asked_s, injected_s, healed_s, leader_before, elect, longest_gap,
     mean_gap_ms, recover, settle, again, settled_s, lost_work, caught_up_ms, baseline, until_s, cut_off;
     unavailable, healing, unavailable_by_operation
-} + { labels: None });
+} + { labels: Default::default() });
 
 impl Failover {
     /// One of the four figures, in ms, or a number of operations; infinite if it did not end, and `None` if the fault

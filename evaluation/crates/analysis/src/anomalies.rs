@@ -47,8 +47,15 @@ impl Episode<'_> {
     }
 
     /// `12 writes that n1 acknowledged from 2.1 to 3.0 s, during the partition of n1 at 2.0 s`.
-    pub fn describe(&self) -> String {
-        let nodes = Vec::from_iter(self.nodes()).join(", ");
+    pub fn describe(&self, run: &RunDirectory) -> String {
+        let label = |name| {
+            run.evidence
+                .labels
+                .iter()
+                .find(|(id, _)| loadgen_record::process_name(**id) == name)
+                .map_or(name, |(_, label)| label.as_str())
+        };
+        let nodes = Vec::from_iter(self.nodes().into_iter().map(label)).join(", ");
         let count = self.anomalies.len() as u64;
         let what = if self.anomalies[0].is_loss() {
             format!("{} that {nodes} acknowledged", counted(count, "write"))

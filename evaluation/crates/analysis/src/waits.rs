@@ -268,7 +268,7 @@ impl<'a> Records<'a> {
         let term = event.term.map_or_else(String::new, |term| format!(" in term {term}"));
         Some((
             Cause::Election,
-            format!("n{} became the leader{term} at {:.3} s", event.node, event.completed_s),
+            format!("{} became the leader{term} at {:.3} s", self.run.label(event.node), event.completed_s),
         ))
     }
 

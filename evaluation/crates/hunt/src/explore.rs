@@ -183,7 +183,8 @@ impl Hunt<'_> {
                 format_duration(self.args.time_limit)
             ));
         }
-        self.show(Some(trial.as_deref().map_or("checking the run".to_owned(), describe_all)));
+        let text = trial.as_deref().map(|trial| describe_all(trial, &self.search.planner.known.base.cluster));
+        self.show(Some(text.unwrap_or("checking the run".to_owned())));
         Some(plan::with_faults(&run.plan.scenario, &trial?))
     }
 

@@ -100,6 +100,7 @@ impl Findings {
         &mut self,
         outcome: &Outcome,
         faults: &[Fault],
+        cluster: &loadgen_scenario::Cluster,
         seconds: f64,
         cost_s: f64,
     ) -> Vec<(usize, Finding)> {
@@ -127,7 +128,7 @@ impl Findings {
                     text: finding.text.clone(),
                     seconds,
                     accepted,
-                    trial: trial.map(describe_all),
+                    trial: trial.map(|trial| describe_all(trial, cluster)),
                     triggers: trial.map(Trigger::all).unwrap_or_default(),
                     is_shared: trial.and_then(split).is_some(),
                     ..Entry::default()
@@ -143,7 +144,7 @@ impl Findings {
                 && !entry.triggers.is_empty()
             {
                 if std::mem::take(&mut entry.is_shared) {
-                    (entry.trial, entry.triggers) = (Some(describe_all(trial)), BTreeSet::new());
+                    (entry.trial, entry.triggers) = (Some(describe_all(trial, cluster)), BTreeSet::new());
                 }
                 entry.triggers.extend(Trigger::all(trial));
             }

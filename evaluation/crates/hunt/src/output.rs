@@ -45,7 +45,7 @@ pub(crate) fn save(
         toml::to_string(&BTreeMap::from([("hunt", hunt)]))?
     );
     Folder::open(&folder)?.put(LEAST, text.as_bytes())?;
-    let faults = scenario.faults.iter().map(describe).collect();
+    let faults = scenario.faults.iter().map(|fault| describe(fault, &scenario.cluster)).collect();
     entry.smallest = Some(Smallest { scenario: folder.join(LEAST), faults, shrunk_from, reproduction });
     entry.folder = Some(folder);
     Ok(())

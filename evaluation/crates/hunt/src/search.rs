@@ -174,7 +174,7 @@ impl Search {
             + outcome.trials.last().map_or(0.0, |last| last.ended_s - last.began_s);
         (
             summary.add(outcome, &run.faults),
-            summary.findings.add(outcome, &run.faults, summary.seconds, cost_s),
+            summary.findings.add(outcome, &run.faults, &planner.known.base.cluster, summary.seconds, cost_s),
         )
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use humantime::format_duration;
 use loadgen_calls::control::Action;
 use loadgen_scenario::{
-    After, Fault, Inventory, Target,
+    After, Cluster, Fault, Inventory, Target,
     fault::{BreakCall, CallName, Capability, Duplicate, FaultKind, ProcessState},
 };
 
@@ -153,7 +153,7 @@ pub(crate) fn longest(faults: &[Fault]) -> Duration {
 }
 
 /// `kill of db for 1s; pause of n1 for 2s`.
-pub(crate) fn describe_all(faults: &[Fault]) -> String {
+pub(crate) fn describe_all(faults: &[Fault], cluster: &Cluster) -> String {
     if faults.is_empty() {
         return "waiting for a call to break".to_owned();
     }
@@ -161,11 +161,11 @@ pub(crate) fn describe_all(faults: &[Fault]) -> String {
         let kinds = BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.name()));
         return format!("{} at {} call points", Vec::from_iter(kinds).join(", "), faults.len());
     }
-    Vec::from_iter(faults.iter().map(describe)).join("; ")
+    Vec::from_iter(faults.iter().map(|fault| describe(fault, cluster))).join("; ")
 }
 
 /// `kill of leader for 200ms, 50ms after the election`.
-pub(crate) fn describe(fault: &Fault) -> String {
+pub(crate) fn describe(fault: &Fault, cluster: &Cluster) -> String {
     let length = fault.heal.map(|heal| format!(" for {}", format_duration(heal)));
     let trigger = fault.trigger.filter(|trigger| trigger.after.is_of_previous());
     let moment = trigger
@@ -175,7 +175,7 @@ pub(crate) fn describe(fault: &Fault) -> String {
         let detail = match fault.kind.downcast() {
             Some(BreakCall { action: Action::Reject(status), .. }) => format!(" with {status}"),
             Some(_) => String::new(),
-            None => format!(" of {}", fault.target),
+            None => format!(" of {}", cluster.label(&fault.target)),
         };
         return format!("{}{detail} at {call}{}", fault.kind.name(), length.unwrap_or_default());
     }
@@ -190,7 +190,7 @@ pub(crate) fn describe(fault: &Fault) -> String {
         "{}{} of {}{}{}{}",
         if fault.kind.properties().dead_connection_timeout.is_some() { "silent " } else { "" },
         fault.kind.name(),
-        fault.target,
+        cluster.label(&fault.target),
         point.unwrap_or_default(),
         length.unwrap_or_default(),
         moment.unwrap_or_default()

@@ -105,7 +105,7 @@ pub fn errors(assessment: &Assessment, most: usize, names: OperationNames) -> Ta
     })
 }
 
-/// The operations for which plots and the brief summary have room. Tables and files have all.
+/// The operations for which plots have room. Tables and files have all.
 pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
     let mut kinds: Vec<_> = assessment.by_operation.keys().copied().collect();
     kinds.sort_by_key(|kind| Reverse(assessment.by_operation[kind].offered));

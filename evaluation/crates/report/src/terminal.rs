@@ -16,7 +16,7 @@ use crate::{finding, traffic, words};
 
 /// The width of the summary, columns.
 const WIDTH: usize = 100;
-/// How many lines the rows of a brief summary may take. With the first and last lines, that makes 24.
+/// How many lines the rows of a brief summary may take. With the others, that makes 24.
 const HEIGHT: usize = 19;
 /// The column at which the text after a label starts.
 const MARGIN: usize = 13;
@@ -50,8 +50,15 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
     let rows = rows::all(assessment, run, detail).into_iter();
     let mut rows: Vec<Row> =
         rows.map(|(label, entries)| (label, entries.iter().map(wrapped).collect())).collect();
+    let mut table = run.map(|run| traffic::table(run, assessment)).unwrap_or_default();
     if detail == Detail::Brief {
-        fit(&mut rows);
+        // The table gets what the rows leave, but a third of the screen in any case.
+        let room = HEIGHT.saturating_sub(rows.iter().map(height).sum::<usize>() + 1).max(HEIGHT / 3);
+        if table.len() > room {
+            let more = table.split_off(room - 1).len();
+            table.push(format!("and {more} more; -v lists them"));
+        }
+        fit(&mut rows, HEIGHT - table.len() - usize::from(!table.is_empty()));
     }
     for (mut label, entries) in rows {
         for text in entries.concat() {
@@ -65,7 +72,6 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
         out +=
             &format!("  repeat     {}\n", line(&finding::command(run, "run", &scenario.to_string_lossy())));
     }
-    let table = run.map(|run| traffic::table(run, assessment, detail == Detail::Brief)).unwrap_or_default();
     if !table.is_empty() {
         out += &format!("\n  {}\n", table.join("\n  "));
     }
@@ -101,11 +107,14 @@ pub fn labelled(rows: &[(&str, String)]) -> String {
 /// A label, and the lines of each of its entries.
 type Row = (&'static str, Vec<Vec<String>>);
 
+fn height((_, entries): &Row) -> usize {
+    entries.iter().map(Vec::len).sum()
+}
+
 /// Drops the last entries of the tallest rows until all fit a screen. Each row keeps its first entry.
-fn fit(rows: &mut Vec<Row>) {
-    let height = |(_, entries): &Row| entries.iter().map(Vec::len).sum::<usize>();
+fn fit(rows: &mut Vec<Row>, lines: usize) {
     let mut is_cut = false;
-    while rows.iter().map(height).sum::<usize>() + usize::from(is_cut) > HEIGHT {
+    while rows.iter().map(height).sum::<usize>() + usize::from(is_cut) > lines {
         let lists = rows.iter_mut().filter(|(_, entries)| entries.len() > 1);
         let Some((_, entries)) = lists.max_by_key(|row| (row.0 != "also", height(row))) else { break };
         entries.pop();

@@ -81,40 +81,39 @@ impl FlowFigures {
     }
 }
 
-/// The user's own flows and requests as an aligned table. A brief one has the busiest requests.
-pub(crate) fn table(run: &RunDirectory, assessment: &Assessment, is_brief: bool) -> Vec<String> {
-    let (scenario, flows, busiest) = (&run.scenario, FlowFigures::all(run), tables::busiest(assessment));
-    let mut rows =
-        vec![["", "ok", "not ok", "cut off", "p50", "p99", "max", "duration", "limits"].map(str::to_owned)];
-    let mut left_out = 0;
+/// The user's own flows and requests as an aligned table.
+pub(crate) fn table(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
+    let (scenario, flows) = (&run.scenario, FlowFigures::all(run));
+    let mut rows = vec![
+        ["", "ok", "not ok", "cut off", "p50", "p99", "max", "duration p50, p99", "limits"]
+            .map(str::to_owned),
+    ];
     for kind in scenario.operations_in_order().into_iter().filter(|kind| kind.own_index().is_some()) {
         let name = scenario.operation_name(kind);
         let limits = tables::limits_on(name, run, assessment);
         if let Some(flow) = flows.iter().find(|flow| flow.name == name) {
-            let ([ok, not_ok], [p50, p99, max, duration, _]) =
+            let ([ok, not_ok], [p50, p99, max, duration @ ..]) =
                 ([flow.ok, flow.failed + flow.shed].map(thousands), flow.latencies());
             let cut_off = if flow.cut_off > 0 { thousands(flow.cut_off) } else { String::new() };
-            rows.push([name.to_owned(), ok, not_ok, cut_off, p50, p99, max, duration, limits]);
+            rows.push([name.to_owned(), ok, not_ok, cut_off, p50, p99, max, duration.join(", "), limits]);
         } else if let Some(tally) = assessment.by_operation.get(&kind) {
-            if is_brief && limits.is_empty() && !busiest.contains(&kind) {
-                left_out += 1;
-                continue;
-            }
-            let is_step = scenario
+            let users = scenario
                 .load
                 .flows
                 .iter()
-                .any(|(id, flow)| scenario.load.sends(*id) && flow.steps.contains(&kind));
-            let name = if is_step { format!("  {name}") } else { name.to_owned() };
+                .filter(|(id, flow)| scenario.load.sends(**id) && flow.steps.contains(&kind));
+            let name = match users.count() {
+                0 => name.to_owned(),
+                1 if scenario.load.mix.get(&kind).is_none_or(|weight| *weight == 0) => format!("  {name}"),
+                _ => format!("  {name} (all uses)"),
+            };
             let [ok, not_ok] = [tally.ok, tally.offered - tally.ok].map(thousands);
             let [p50, p99, max] = [0.5, 0.99, 1.0].map(|q| time_or_dash(tally.latencies.quantile_ms(q)));
             rows.push([name, ok, not_ok, String::new(), p50, p99, max, String::new(), limits]);
         }
     }
     // The totals say all about a single request.
-    let mut lines = if rows.len() > 2 { aligned(&rows) } else { Vec::new() };
-    lines.extend((left_out > 0).then(|| format!("and {left_out} more in the report")));
-    lines
+    if rows.len() > 2 { aligned(&rows) } else { Vec::new() }
 }
 
 fn time_or_dash(ms: Option<f64>) -> String {

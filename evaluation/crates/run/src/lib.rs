@@ -8,13 +8,14 @@ mod call;
 mod deprecated;
 mod errors;
 pub mod escape;
-#[doc(hidden)]
 mod exchange;
 pub mod exits;
 
 /// Tables with a faster hash function than the standard one. The checks look up every operation many times.
 pub mod hash {
+    /// With the hasher of this module.
     pub type HashMap<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
+    /// With the hasher of this module.
     pub type HashSet<T> = std::collections::HashSet<T, foldhash::fast::RandomState>;
 }
 mod history;
@@ -29,6 +30,7 @@ mod reading;
 mod sample;
 mod sort;
 pub mod standard;
+#[expect(missing_docs, reason = "only tests use it")]
 pub mod synthetic;
 pub mod totals;
 pub mod unusual;

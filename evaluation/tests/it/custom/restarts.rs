@@ -81,7 +81,7 @@ fn services_with_a_policy_come_back_with_their_database_whatever_hits_them_meanw
 #[ignore = "slow: .ci/run --all runs it"]
 fn an_exit_without_a_fault_or_without_a_policy_is_a_crash() {
     run("app: { environment: [REQUESTS=30] }", &[], |run| {
-        run.exits(1).shows("reasons", "n1 crashed: it exited unexpectedly: exit code 6");
+        run.exits(1).shows("reasons", "app crashed: it exited unexpectedly: exit code 6");
     });
     run("worker: { restart: 'no' }", &["--fault=kill:db@1s+1s"], |run| {
         assert_eq!(run.exits(1).values("findings.signature"), ["crash/no_crash@worker"]);

@@ -85,6 +85,7 @@ impl fmt::Display for Explanation {
 
 /// Errors of nodes on this machine, in processes and in containers.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum LocalError {
     #[error("{path}: {source}")]
     Io { path: PathBuf, source: io::Error },

@@ -32,7 +32,7 @@ pub struct Inventory {
 pub struct MemberInfo {
     /// How a fault names it.
     pub member: Member,
-    /// Its name for people: `n1`, `n1 (app)` or `db`.
+    /// Its name for people: `n1`, `app (n1)` or `db`.
     pub label: String,
     service: Option<String>,
     missing: Vec<MissingPart>,
@@ -83,7 +83,7 @@ impl Inventory {
             let member = Member::Node(u64::from(index) + 1);
             let service = services.get(index as usize).cloned();
             let label =
-                service.as_ref().map_or(member.to_string(), |service| format!("{member} ({service})"));
+                service.as_ref().map_or(member.to_string(), |service| format!("{service} ({member})"));
             MemberInfo { member, label, service, missing: Vec::new() }
         };
         Self {
@@ -278,8 +278,8 @@ mod tests {
                 inventory.targets(&FaultKind::named(name).unwrap()).into_iter().map(|info| &*info.label),
             )
         };
-        assert_eq!(labels("kill"), ["n1 (app)", "db", "service:leader"]);
-        assert_eq!(labels("partition"), ["n1 (app)", "db"]);
+        assert_eq!(labels("kill"), ["app (n1)", "db", "service:leader"]);
+        assert_eq!(labels("partition"), ["app (n1)", "db"]);
         assert_eq!(labels("power_cut"), ["db", "service:leader"]);
     }
 

@@ -97,6 +97,9 @@ impl Scenario {
         let mut built_in = OperationKind::KNOWN.map(OperationId::from);
         built_in.sort();
         for id in written.chain(names.own().map(|(id, _)| id)).chain(built_in) {
+            if self.load.flows.contains_key(&id) && !self.load.sends(id) {
+                continue;
+            }
             all.push(id);
             all.extend(self.load.flows.get(&id).iter().flat_map(|flow| &flow.steps));
         }

@@ -275,6 +275,19 @@ impl Cluster {
         (1..).zip(services.iter().enumerate().map(label)).collect()
     }
 
+    /// The target of a fault, with those names.
+    pub fn label(&self, target: &Target) -> String {
+        let labels = self.node_labels();
+        let label = |member: &Member| match member {
+            Member::Node(id) if let Some(label) = labels.get(id) => label.clone(),
+            other => other.to_string(),
+        };
+        match target.members() {
+            members @ [_, ..] if !labels.is_empty() => Vec::from_iter(members.iter().map(label)).join(", "),
+            _ => target.to_string(),
+        }
+    }
+
     pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
         self.custom.as_ref().map(|custom| custom.idempotent_requests()).unwrap_or_default()
     }

@@ -4,11 +4,13 @@
 pub use tracing;
 
 /// The modules whose public path is not that of their crate, with `::` for `_`.
-const MOVED: [(&str, &str); 8] = [
+const MOVED: [(&str, &str); 10] = [
     ("veil_wire::alarm", "veil::alarm"),
     ("veil_config", "veil::node"),
     ("loadgen_docker", "loadgen::cluster::docker"),
     ("loadgen_drivers", "loadgen::cluster"),
+    ("loadgen_veil", "loadgen::cluster"),
+    ("loadgen_client", "loadgen::systems::custom"),
     ("loadgen_photos", "loadgen::photos"),
     ("loadgen_run::injection", "loadgen::injection"),
     ("loadgen_run::live", "loadgen::live"),

@@ -234,10 +234,9 @@ fn figures(
         false => recovered_s.unwrap_or(limit_s),
     };
     let planned = run.scenario.faults.get(fault.index);
-    let labels: Option<Vec<_>> = fault.nodes.iter().map(|id| run.evidence.labels.get(id).cloned()).collect();
     Failover {
         index: fault.index,
-        labels: labels.map(|labels| labels.join(", ")),
+        labels: run.evidence.labels.clone(),
         kind: planned.map_or_else(|| fault.name.clone(), |f| f.kind.name().to_owned()),
         target: planned.map_or_else(|| node_list(&fault.nodes), |f| f.target.to_string()),
         nodes: fault.nodes.clone(),

@@ -47,8 +47,8 @@ pub use unavailable::Unavailable;
 pub struct Failover {
     /// The index in the scenario's list of faults.
     pub index: usize,
-    /// What the user calls the affected nodes, if they are Compose services.
-    pub labels: Option<String>,
+    /// What the user calls the nodes that are Compose services.
+    pub labels: BTreeMap<u64, String>,
     /// The type of the fault, as in the scenario.
     pub kind: String,
     /// The target, as in the scenario: `leader`, `random`, `minority`, `majority`, `all`, `n2`.
@@ -121,14 +121,22 @@ impl Failover {
             "majority" => "a majority".to_owned(),
             "all" => "all nodes".to_owned(),
             "peer" => "a peer".to_owned(),
-            nodes if nodes == node_list(&self.nodes) => self.labels.as_deref().unwrap_or(nodes).to_owned(),
+            nodes if nodes == node_list(&self.nodes) => self.node_names(),
             other => other.to_owned(),
         }
     }
 
+    /// What the user calls a node.
+    pub fn label(&self, node: u64) -> String {
+        self.labels.get(&node).cloned().unwrap_or_else(|| process_name(node))
+    }
+
     /// The affected nodes by name: `n1, n3`, or the Compose service.
     pub fn node_names(&self) -> String {
-        self.labels.clone().unwrap_or_else(|| self.stored_names())
+        match self.nodes.iter().any(|id| self.labels.contains_key(id)) {
+            true => Vec::from_iter(self.nodes.iter().map(|id| self.label(*id))).join(", "),
+            false => self.stored_names(),
+        }
     }
 
     /// The same for stored fields, in which a node is always `n1`.

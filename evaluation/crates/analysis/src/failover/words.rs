@@ -44,8 +44,8 @@ pub fn elect(fault: &Failover) -> String {
         Elect::NotLeader if fault.leader_before.is_none() => "no leader is known".to_owned(),
         Elect::NotLeader => "not the leader".to_owned(),
         Elect::Never => "no new leader".to_owned(),
-        Elect::After { ms, node, term: 0 } => format!("{} (n{node})", time(ms)),
-        Elect::After { ms, node, term } => format!("{} (n{node}, term {term})", time(ms)),
+        Elect::After { ms, node, term: 0 } => format!("{} ({})", time(ms), fault.label(node)),
+        Elect::After { ms, node, term } => format!("{} ({}, term {term})", time(ms), fault.label(node)),
     }
 }
 

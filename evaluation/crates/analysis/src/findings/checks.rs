@@ -65,7 +65,7 @@ fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec
         // Not all that were counted are listed.
         let listed: usize = alike.iter().map(|episode| episode.anomalies.len()).sum();
         let total = if alike.len() == episodes.len() { violations } else { listed as u64 };
-        let mut finding = anomaly(largest, &episodes, !failovers.is_empty());
+        let mut finding = anomaly(run, largest, &episodes, !failovers.is_empty());
         attribute(run, &mut finding, &alike, total);
         finding
     });
@@ -128,7 +128,7 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
     finding.evidence.truncate(MAX_EXAMPLES);
 }
 
-fn anomaly(largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Finding {
+fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Finding {
     let name = largest.name();
     let alike = all.iter().filter(|episode| episode.name() == name);
     // A wrong value is read again and again, so its onset points to the cause.
@@ -142,7 +142,7 @@ fn anomaly(largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Find
     };
     let symptom = first.anomalies[0].symptom();
     let name = if symptom.contains(&name) { String::new() } else { format!(" ({name})") };
-    let text = format!("{symptom}{name}: {}{onset}{more}", first.describe());
+    let text = format!("{symptom}{name}: {}{onset}{more}", first.describe(run));
     Finding {
         variant: Some(Variant::Anomaly(first.anomalies[0].class())),
         span_s: Some(first.span_s()),

@@ -22,13 +22,21 @@ use crate::{
     replay,
     search::Search,
     summary::Summary,
-    trial::{describe, is_survivable, longest},
+    trial::{self, is_survivable, longest},
 };
 
 const STORE: &str =
     "node = { command = ['n'], network = 'shared' }\nworkload.name = 'cas-register'\nclient.command = ['c']";
 const APPLICATION: &str = "node = { compose = 'c.yaml', services = ['app', 'app'], ports.client = 80 }\n\
     client.http.order.request = 'POST /orders/{{ key }}'\nload.stages = [{ for = '9s', rate = 20 }]";
+
+/// A fault with the numbers of its nodes.
+fn describe(fault: &Fault) -> String {
+    static PLAIN: std::sync::LazyLock<Scenario> = std::sync::LazyLock::new(|| {
+        Scenario::parse("version = 1\nload.stages = [{ for = '9s', rate = 1 }]", "test").unwrap()
+    });
+    trial::describe(fault, &PLAIN.cluster)
+}
 
 fn request(tables: &str, options: &str) -> Result<(Request, FaultArgs), String> {
     #[derive(Parser)]
@@ -184,8 +192,8 @@ fn every_type_is_tried_within_a_few_minutes() {
 fn an_application_is_started_once_and_gets_the_common_trials_first() {
     let (runs, summary) = play(APPLICATION, "--time-limit 9m", correct);
     let [run] = &runs[..] else { panic!("{} runs", runs.len()) };
-    let first = Vec::from_iter(run.faults[..4].iter().map(describe));
-    assert_eq!(first, ["restart of db", "restart of worker", "restart of n1", "restart of n2"]);
+    let first = Vec::from_iter(run.faults[..4].iter().map(|fault| trial::describe(fault, &run.cluster)));
+    assert_eq!(first, ["restart of db", "restart of worker", "restart of app-1", "restart of app-2"]);
     assert!(run.faults.windows(3).any(|three| three[0] == three[1] && three[1] == three[2]));
     assert!(run.faults.iter().any(|fault| fault.trigger.unwrap().after == After::Injection));
     assert_eq!(longest(&run.faults), Duration::from_secs(60));
@@ -270,7 +278,7 @@ fn a_pass_needs_half_of_the_runs_and_of_the_types_and_every_member() {
     assert!(reason(play(STORE, "", gives_up)).ends_with("runs were undecided"));
     assert!(
         reason(play(APPLICATION, "--time-limit 3s", correct))
-            .starts_with("no fault took effect on n1 (app), n2 (app);")
+            .starts_with("no fault took effect on app (n1), app (n2);")
     );
     assert_eq!(
         reason(play(APPLICATION, "--time-limit 7s --only restart,kill,pause,stop", correct)),

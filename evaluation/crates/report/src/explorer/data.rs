@@ -257,7 +257,7 @@ fn anomalies(run: &RunDirectory, assessment: &Assessment, end_s: f64) -> Vec<Las
         let (from, to) = episode.span_s();
         let label = format!("{} {}", episode.anomalies.len(), episode.name());
         // Final reads come after the end of the axis.
-        Lasting { from: from.min(end_s * 0.99), to: Some(to.min(end_s)), label, told: episode.describe() }
+        Lasting { from: from.min(end_s * 0.99), to: Some(to.min(end_s)), label, told: episode.describe(run) }
     });
     let incidents = crate::finding::incidents(assessment).into_iter().map(|(incident, [from, to])| Lasting {
         from: from.min(end_s * 0.99),

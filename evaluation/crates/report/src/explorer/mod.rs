@@ -39,14 +39,15 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
             }
             p.quiet {
                 "Point at a panel for its values, and drag over a time to zoom into it. With the keyboard: arrows, + and −, "
-                "Home. Click a fault for its metrics."
+                "Home."
+                @if !data.faults.is_empty() { " Click a fault for its metrics." }
             }
             @if let Some(caveat) = assessment.caveat { p.quiet { "Measured in a " (caveat) "." } }
             p { output id="explore-range" {} " " b id="explore-at" {} }
             div id="explore-panels" tabindex="0" role="group" aria-label="Panels over one time axis" {
                 div id="explore-cursor" hidden {}
                 div id="explore-selection" hidden {}
-                div.lane id="explore-faults" { @for (place, fault) in data.faults.iter().enumerate() {
+                div.lane id="explore-faults" hidden[data.faults.is_empty()] { @for (place, fault) in data.faults.iter().enumerate() {
                     a href={ "#fault-" (place) } aria-label=(fault.told) title=(fault.told) { (fault.label) }
                 } }
                 div.lane id="explore-anomalies" hidden[data.anomalies.is_empty()] {
@@ -55,7 +56,9 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 div.lane id="explore-commands" hidden[data.commands.is_empty()] {
                     @for execution in &data.commands { (span(execution)) }
                 }
-                div.lane id="explore-leaders" { @for leader in &data.leaders { (span(leader)) } }
+                div.lane id="explore-leaders" hidden[data.leaders.is_empty()] {
+                    @for leader in &data.leaders { (span(leader)) }
+                }
             }
             script type="application/json" id="explore-data" { (PreEscaped(json)) }
         }

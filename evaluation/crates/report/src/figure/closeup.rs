@@ -214,7 +214,7 @@ fn notes(fault: &Failover, (from, to): (f64, f64)) -> Vec<Note> {
         let term = if term == 0 { String::new() } else { format!(" (term {term})") };
         notes.push(moment(
             start + ms / 1e3,
-            format!("n{node} elected after {}{term}", time(ms)),
+            format!("{} elected after {}{term}", fault.label(node), time(ms)),
             palette::TEXT,
         ));
     }

@@ -55,7 +55,11 @@ pub fn stack<'a>(faults: impl Iterator<Item = &'a Failover>) -> Vec<Vec<&'a Fail
 /// As much of a name as fits to the left of a lane.
 pub fn short_name(name: &str) -> String {
     match name.chars().nth(MAX_NAME) {
-        Some(_) => name.chars().take(MAX_NAME - 1).chain(['…']).collect(),
+        Some(_) => {
+            // Replicas differ at the end.
+            let end = name.chars().skip(name.chars().count() - 2);
+            name.chars().take(MAX_NAME - 3).chain(['…']).chain(end).collect()
+        }
         None => name.to_owned(),
     }
 }

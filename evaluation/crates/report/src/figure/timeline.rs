@@ -47,7 +47,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let latencies = &assessment.total.latencies;
     let told = |q| latencies.quantile_ms(q).map_or_else(|| "–".to_owned(), time);
     let caption = format!(
-        "Throughput, latency, and any faults and leaders on one time axis. Of {} requests, \
+        "Throughput, latency and events on one time axis. Of {} requests, \
          {} succeeded, with a p50 of {} and a p99 of {}.",
         thousands(assessment.total.offered),
         thousands(assessment.total.ok),

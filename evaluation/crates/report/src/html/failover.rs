@@ -107,7 +107,7 @@ fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> M
                 @for (place, fault) in failovers.iter().enumerate() { tbody id={ "fault-" (place) } {
                     (figures_of(fault, run.scenario.operation_names(), has_leader))
                     @let quotes = quotes(run, fault, failovers.len());
-                    (close_up(&quotes, near.iter().find(|figure| figure.name == format!("fault-{place}"))))
+                    (close_up(COLUMNS.len() - usize::from(!has_leader), &quotes, near.iter().find(|figure| figure.name == format!("fault-{place}"))))
                 } }
             } }
             h3 { "Downtime by operation" }
@@ -151,10 +151,10 @@ fn figures_of(fault: &Failover, names: OperationNames, has_leader: bool) -> Mark
 }
 
 /// The close-up of a fault, and what the nodes logged then. Nothing if there is neither.
-fn close_up(quotes: &Markup, figure: Option<&&Figure>) -> Markup {
+fn close_up(columns: usize, quotes: &Markup, figure: Option<&&Figure>) -> Markup {
     html! {
         @if figure.is_some() || !quotes.0.is_empty() {
-            tr { td.near colspan=(COLUMNS.len()) {
+            tr { td.near colspan=(columns) {
                 @if let Some(figure) = figure { (inline(figure)) }
                 (quotes)
             } }

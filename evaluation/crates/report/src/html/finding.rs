@@ -47,7 +47,7 @@ pub(super) fn finding(
             (heading("Finding"))
             div { (counter_example(example)) }
             @if !episodes.is_empty() { ul { @for episode in episodes.iter().take(finding::MAX_EPISODES) { li {
-                b { (episode.name()) } ": " (episode.describe()) "."
+                b { (episode.name()) } ": " (episode.describe(run)) "."
                 (quote(finding::moments(episode)))
             } } } }
             p.quiet {

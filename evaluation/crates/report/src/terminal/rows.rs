@@ -190,7 +190,9 @@ fn injection(fault: &Failover) -> String {
 fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> String {
     let mut parts = vec![injection(fault)];
     match fault.elect {
-        Elect::After { ms, node, .. } => parts.push(format!("n{node} elected after {}", time(ms))),
+        Elect::After { ms, node, .. } => {
+            parts.push(format!("{} elected after {}", fault.label(node), time(ms)));
+        }
         Elect::Never => parts.push("no new leader".to_owned()),
         Elect::NotLeader => {}
     }

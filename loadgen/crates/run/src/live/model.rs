@@ -11,7 +11,7 @@ use loadgen_record::{
     interval::{Interval, Times},
     quantity,
 };
-use loadgen_scenario::{Arrival, Fault, Load, OperationId, OutcomeKind, Scenario};
+use loadgen_scenario::{Arrival, Cluster, Fault, Load, OperationId, OutcomeKind, Scenario};
 use loadgen_workload::generator::Counts;
 use veil_types::NodeId;
 use veil_wire::client::Leadership;
@@ -61,8 +61,7 @@ pub struct Model {
     pub(super) names: loadgen_scenario::custom::OperationNames,
     /// The operations in the order of their table, each with its limits.
     pub(super) operations: Vec<(OperationId, String)>,
-    /// What the user calls the nodes that are Compose services.
-    labels: BTreeMap<NodeId, String>,
+    pub(super) cluster: Cluster,
     /// Whether the run can tell which node leads.
     pub(super) names_leader: bool,
     /// The faults of the scenario, in order of time.
@@ -103,7 +102,7 @@ impl Model {
         };
         Self {
             operations: scenario.operations_in_order().into_iter().map(with_limits).collect(),
-            labels: scenario.cluster.node_labels(),
+            cluster: scenario.cluster.clone(),
             name: name.into(),
             load: scenario.load.clone(),
             names: scenario.operation_names(),
@@ -142,7 +141,7 @@ impl Model {
 
     /// What the user calls a node.
     pub(super) fn label(&self, node: NodeId) -> String {
-        self.labels.get(&node).cloned().unwrap_or_else(|| process_name(node))
+        self.cluster.node_labels().remove(&node).unwrap_or_else(|| process_name(node))
     }
 
     /// An event in words: `17.003 s  kill n1`.

@@ -2,7 +2,7 @@
 
 use loadgen_console::aligned;
 use loadgen_record::{EventKind, NodeSample, interval::Ended, quantity::thousands};
-use loadgen_scenario::{Member, OutcomeKind};
+use loadgen_scenario::OutcomeKind;
 use ratatui::{
     Frame,
     layout::{Constraint, Layout, Rect},
@@ -92,7 +92,17 @@ impl Model {
     fn requests(&self) -> Vec<Line<'static>> {
         let mut rows = vec![["so far", "ok", "not ok", "p50", "p99", "limits"].map(str::to_owned)];
         let has_ended = |kind| self.total.count(|ended| ended.kind == kind) > 0;
-        for (kind, limits) in self.operations.iter().filter(|(kind, _)| has_ended(*kind)).take(OPERATIONS) {
+        for (kind, limits) in self
+            .operations
+            .iter()
+            .filter(|(kind, _)| has_ended(*kind) || self.load.flows.contains_key(kind))
+            .take(OPERATIONS)
+        {
+            // The figures of whole flows are only known after the run.
+            if self.load.flows.contains_key(kind) {
+                rows.push([&format!("{}:", self.names.of(*kind)), "", "", "", "", limits].map(str::to_owned));
+                continue;
+            }
             let is_ok = |ended: &Ended| ended.outcome == OutcomeKind::Ok;
             let times = self.total.times_of(|ended| ended.kind == *kind && is_ok(ended));
             let [ok, not_ok] =
@@ -151,10 +161,7 @@ impl Model {
                 Some(wait) => format!("in {} s", wait.as_secs() + 1),
                 None => "as soon as possible".to_owned(),
             };
-            let target = match fault.target.members() {
-                [Member::Node(id)] => self.label(*id),
-                _ => fault.target.to_string(),
-            };
+            let target = self.cluster.label(&fault.target);
             lines.push(Line::from(format!("next: {} of {target} {when}", fault.kind.name())));
         }
         lines

@@ -72,13 +72,20 @@ impl OperationNames {
 }
 
 /// The requests of a load test.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, Eq)]
 pub struct NamedRequests {
     pub(super) names: &'static [&'static str],
     /// The names of the flows and requests, as the file orders them.
     pub(crate) written: Vec<String>,
     /// The requests of each operation, with their weights. Only [`legacy`](crate::legacy) gives one several.
     pub by_operation: BTreeMap<OperationId, Vec<Weighted>>,
+}
+
+/// The order in the file does not change the load.
+impl PartialEq for NamedRequests {
+    fn eq(&self, other: &Self) -> bool {
+        (self.names, &self.by_operation) == (other.names, &other.by_operation)
+    }
 }
 
 /// The name of a request, and its weight.

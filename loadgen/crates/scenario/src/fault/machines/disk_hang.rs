@@ -27,7 +27,7 @@ impl Definition for DiskHang {
             capability: Capability::Disk,
             is_local_outage: true,
             // When the disk is healed, the last write and its sync may both still hang.
-            added_recovery: 2 * self.stall.0,
+            added_recovery: self.stall.0.saturating_mul(2),
             ..Properties::DEFAULT
         }
     }
