@@ -15,7 +15,7 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "partition" "policies" "power-loss" "quiet" "regression" "regression-failover" "rolling-restart"
     "rolling-upgrade" "saturation" "scale" "short" "simulated-chaos" "simulated-chaos-short" "slow-link"
     "steady" "throughput-systems" "unequal-nodes" "wide-area" "wide-area-chaos"
-    "failover-power" "machine-chaos" "power-cut-all"
+    "failover-power" "machine-chaos" "power-cut-all" "throughput"
 };
 
 /// Deprecated names, each with the current one. In the folder, they are symbolic links.

@@ -162,7 +162,12 @@ fn notes(curve: &Curve<'_>) -> Vec<Note> {
         let text = format!("{before}{name} {}", at(curve.values, q));
         Some(Note { from: value, to: value, text, bracket: false, ink: curve.ink })
     };
-    MARKS.into_iter().filter_map(note).collect()
+    // Of a few faults, only the median says anything.
+    MARKS
+        .into_iter()
+        .take(if curve.values.count() < LEAST { 1 } else { MARKS.len() })
+        .filter_map(note)
+        .collect()
 }
 
 /// A quantile in words.

@@ -146,15 +146,15 @@ fn curves(drawing: &mut Drawing, plot: &Plot, lines: &[Line], of: impl Fn(&LoadP
     }
 }
 
-/// The distributions of each type of fault of which any combination has enough.
+/// The distributions of each type of fault. Even a few faults show a large difference.
 fn outages(lines: &[Line], labels: &[String]) -> Option<Drawing> {
-    let is_enough = |(_, values): &(&String, &Distribution)| values.count() >= ecdf::LEAST;
+    let has_any = |(_, values): &(&String, &Distribution)| values.count() > 0;
     let mut kinds: Vec<&String> =
-        lines.iter().flat_map(|line| line.outages.iter().filter(is_enough)).map(|(kind, _)| kind).collect();
+        lines.iter().flat_map(|line| line.outages.iter().filter(has_any)).map(|(kind, _)| kind).collect();
     kinds.sort_unstable();
     kinds.dedup();
     let panel = |kind: &String| {
-        let title = format!("{kind}: unavailable");
+        let title = format!("{kind}: downtime");
         let mut panel = Panel { title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
         for (place, line) in lines.iter().enumerate() {
             let Some(values) = line.outages.get(kind).filter(|values| values.count() > 0) else { continue };

@@ -518,6 +518,9 @@ mod tests {
         let [typed, clean] = [typed, clean].map(|line| scenario(&Vec::from_iter(line.split(' '))).unwrap());
         assert_eq!(typed, clean);
         assert_eq!(scenario(&["--system", "MariaDB"]).unwrap().cluster.nodes, 1);
+        let one = ["coordinators", "--set=repeat=1", "--set=cluster.coordinator=raft"];
+        let kills = |more: &[&str]| scenario(&[&one, more].concat()).unwrap().faults.len();
+        assert_eq!([kills(&[]), kills(&["--duration", "22s"])], [10, 2]);
         let refused = scenario(&["leader-kill", "--duration", "5s"]).unwrap_err();
         assert!(refused.contains("(set in leader-kill)"), "{refused}");
     }

@@ -23,7 +23,8 @@ table! {
         at = text() => fault.at;
         /// instead of `at`: the interval at which it is repeated
         every = text();
-        /// with `every`: the start and the exclusive end of the repetitions
+        /// with `every`: the start and the exclusive end of the repetitions. With `"end"` for the second, they go on while
+        /// a whole interval fits the load
         between = list(text());
         /// a uniform random delay up to this, at most `every`
         spread: Duration = duration().or_omitted("0s") => fault.spread;
@@ -179,7 +180,14 @@ fn times(keys: &FaultKeys, end: Duration) -> Result<Vec<Duration>, Invalid> {
         (Some(at), None, None) => Ok(vec![before_end(&at, end)?]),
         (None, Some(every), Some(limits)) => {
             let every = every.duration_above_zero()?;
-            let [first, last] = between(&limits, end)?;
+            let [first, last] = match limits.pair(BETWEEN)? {
+                // A repetition needs its whole interval, to be healed and measured.
+                [from, to] if to.string(BETWEEN).is_ok_and(|to| to == "end") => {
+                    let first = before_end(&from, end)?;
+                    [first, end.saturating_sub(every).max(first) + Duration::from_nanos(1)]
+                }
+                _ => between(&limits, end)?,
+            };
             let times = std::iter::successors(Some(first), |at| Some(*at + every));
             // One more than allowed is enough for the caller to refuse.
             Ok(times.take_while(|at| *at < last).take(MAX_FAULTS + 1).collect())
