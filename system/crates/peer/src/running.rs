@@ -100,7 +100,7 @@ pub struct Options {
     pub on_login: Box<dyn Fn(LoggedIn) + Send + Sync>,
     /// Without one, the peer keeps its client.
     pub route: Option<Box<dyn Route>>,
-    /// Whether the peer ends with its session, even after an expiry or a restore.
+    /// Whether the peer ends if its session is over before it was first online. It may have been revoked.
     pub stays_logged_out: bool,
 }
 
@@ -150,12 +150,14 @@ pub async fn run_with(
         }
         None => None,
     };
-    let mut peer = Peer { settings, options, on_event, key, cluster, live_library, watched };
+    let mut peer =
+        Peer { settings, options, on_event, key, cluster, live_library, watched, was_online: false };
     let mut end = pin!(end);
     while let Ended::Session { saw_outage } = Box::pin(run_session(&mut peer, &me, &mut end)).await? {
+        let stays_out = peer.options.stays_logged_out && !peer.was_online;
         me = tokio::select! {
             () = &mut end => break,
-            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, peer.options.stays_logged_out)) => next?,
+            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, stays_out)) => next?,
         };
         (peer.options.on_login)(me.clone());
     }
@@ -171,6 +173,7 @@ struct Peer {
     cluster: PublicKey,
     live_library: LiveLibrary,
     watched: Option<WatchedFolder>,
+    was_online: bool,
 }
 
 /// What has ended.
@@ -277,6 +280,7 @@ async fn run_session(
         lan.leave().await;
     }
     if let Some(online) = online {
+        peer.was_online = true;
         // If this fails, the cluster notices after a few seconds.
         let _ = online.leave().timeout(FAREWELL).await;
     }

@@ -78,6 +78,7 @@ impl LoggedIn {
         if let Some(last) = state.restores.last() {
             let mut report = Report::default();
             let refused = self.replay(&state.restores, &new, &before.refused, &mut report).await;
+            state.unrecorded.extend(report.unrecorded.drain(..));
             lines.extend(report.lines());
             state.refused = match refused {
                 Ok(refused) => refused,
@@ -147,7 +148,11 @@ impl LoggedIn {
                     .iter()
                     .filter(|(_, views)| **views == Some(0) && !intent.withdrawn.contains_key(&image));
                 for (whom, _) in revoked {
-                    report.add(format!("lost, with your revocation for {whom}; if it returns, take care not to share it again"), &format!("image {image}"));
+                    report.unrecorded.push((image, whom.clone()));
+                    report.add(
+                        format!("lost, with your revocation for {whom}; only this device remembers that"),
+                        &format!("image {image}"),
+                    );
                 }
             }
             // Before the moves, so that former viewers learn no new title.
@@ -270,13 +275,23 @@ impl LoggedIn {
         images: &[ImageId],
         from: Option<&UserOrGroup>,
     ) -> Result<(), UserError> {
+        let mut state = self.journal().state()?;
+        if state.restores.is_empty() {
+            return Ok(());
+        }
         let (mut made, mut wanted) = (Intent::default(), Intent::default());
         self.journal().changes()?.into_iter().for_each(|entry| made.add(entry));
         for (image, viewers) in images.iter().filter_map(|image| made.views.remove_entry(image)) {
             let meant = viewers.into_keys().filter(|whom| from.is_none_or(|from| from == whom));
             meant.for_each(|whom| wanted.set(image, whom, 0));
         }
-        self.repeat_views(&wanted, &mut Report::default()).await.map(drop)
+        let mut report = Report::default();
+        self.repeat_views(&wanted, &mut report).await?;
+        if !report.unrecorded.is_empty() {
+            state.unrecorded.extend(report.unrecorded);
+            self.journal().store_state(&state)?;
+        }
+        Ok(())
     }
 
     /// Returns the images that were taken back from somebody.
@@ -317,7 +332,14 @@ impl LoggedIn {
                     // The grant was lost too. An atomic grant and revocation records it as revoked, so that adding the
                     // folder again does not give the photo back.
                     None => {
-                        refusal_of(set(&[1, 0]).await)?;
+                        if refusal_of(set(&[1, 0]).await)?.is_some() {
+                            report.unrecorded.push((image, whom.clone()));
+                        }
+                        continue;
+                    }
+                    // It may count as used up, which the approval of an album would renew.
+                    Some(0) => {
+                        refusal_of(set(&[0]).await)?;
                         continue;
                     }
                     Some(_) => continue,

@@ -58,8 +58,8 @@ impl UserArgs {
         }
     }
 
-    /// The same for a command that leaves out those from whom a photo was taken back. A rollback would hide them.
-    pub(crate) async fn logged_in_to_share(&self) -> anyhow::Result<LoggedIn> {
+    /// The same for a command whose effect depends on earlier revocations or moves, which a rollback would hide.
+    pub(crate) async fn caught_up(&self) -> anyhow::Result<LoggedIn> {
         let me = self.session().await?;
         if me.journal().last_change().is_some() && !me.is_cluster_away().await {
             notice_rollback(&me, me.timeout).await;

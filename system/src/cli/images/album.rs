@@ -213,7 +213,7 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             of.who.cluster.confirm(text, json, &me.remaining(&album.images(), Focus::default()).await)
         }
         AlbumCommand::Grant { of, viewer, views } => {
-            let me = of.who.logged_in().await?;
+            let me = of.who.caught_up().await?;
             let later = (views == 0).then(|| Revocation::Album(of.album.to_string(), Some(viewer.clone())));
             let album = or_queue(of.among(&me, Some(&me.user)).await, &me, &of.who.cluster, later)?;
             let changes: Vec<_> =
@@ -235,7 +235,7 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             of.submit(&me, &album, change.into_iter().collect(), |_| text, json!({ "views": views })).await
         }
         AlbumCommand::Approve { of, viewer, views } => {
-            let me = of.who.logged_in_to_share().await?;
+            let me = of.who.caught_up().await?;
             let album = of.among(&me, Some(&me.user)).await?;
             let image = requested(&me, &album, &viewer).await?;
             let Approval { changes, taken_back, uncertain, .. } = me.approval(image, &viewer, views).await?;
@@ -273,7 +273,7 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
 }
 
 async fn revoke(of: &Named, viewer: Option<&UserOrGroup>) -> anyhow::Result<()> {
-    let me = of.who.logged_in().await?;
+    let me = of.who.caught_up().await?;
     let later = || Revocation::Album(of.album.to_string(), viewer.cloned());
     let album = or_queue(of.among(&me, Some(&me.user)).await, &me, &of.who.cluster, later())?;
     let changes = or_queue(me.revocations(&album.images(), viewer).await, &me, &of.who.cluster, later())?;

@@ -132,7 +132,7 @@ pub(crate) async fn run(args: SealArgs) -> anyhow::Result<()> {
     }
     // Report problems with the photo before the user has to log in.
     let prepared = sealing.prepare(&photos[0])?;
-    let done = prepared.seal(&who.logged_in_to_share().await?).await?;
+    let done = prepared.seal(&who.caught_up().await?).await?;
     done.tell(&sealing, true).map(drop)
 }
 

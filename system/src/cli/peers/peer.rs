@@ -204,9 +204,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
         Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
-    // A session that the cluster has not confirmed may have been revoked.
-    let stays_logged_out = args.stay_logged_out && me.is_cluster_away().await;
-    keep(me, settings, args.quota, stays_logged_out, &who, |_| {}).await
+    keep(me, settings, args.quota, args.stay_logged_out, &who, |_| {}).await
 }
 
 /// The session in which a peer starts. If it has ended, the key on this device begins another one.

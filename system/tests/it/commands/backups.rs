@@ -224,6 +224,19 @@ fn sealing_a_folder_again_right_after_a_rollback_undoes_no_revocation() {
 }
 
 #[test]
+fn a_revocation_holds_for_a_viewer_who_has_to_register_again_after_a_restore() {
+    let ended = with_a_cluster(
+        r#"veil cluster backup cluster -o backup.tar
+        as_operator cluster register eve --no-password
+        cy grant photo.sealed.png eve 1; cy revoke photo.sealed.png eve
+        stop; veil cluster restore backup.tar new; start new
+        cy login cy; rm -r operator; as_operator new register eve --no-password
+        mkdir again; cp photo.png again; cy seal again --for eve=1"#,
+    );
+    assert!(ended.err.contains("eve gets no new views"), "{ended:?}");
+}
+
+#[test]
 fn a_queued_revocation_finds_an_album_whose_new_name_a_restore_has_lost() {
     with_a_cluster(
         r#"{ cat photo.png; echo lake; } | cy seal - -o lake.png --album Trip --for dora=1

@@ -84,8 +84,11 @@ impl Http {
         let needs_login = self.has_logins()
             && !turn.is_visitor
             && self.plans.get(op.f).is_some_and(|plan| plan.needs_login);
+        if !needs_login {
+            return self.send(turn, node, op, (own, until), false, deadline).await;
+        }
         let (is_step, mut transcript) = (!own.is_null(), Vec::new());
-        let mut logs_in = needs_login && !self.is_logged_in(turn.client);
+        let mut logs_in = !self.is_logged_in(turn.client);
         loop {
             if logs_in {
                 let mut login = Box::pin(self.log_in(turn, node, deadline)).await;
@@ -104,8 +107,7 @@ impl Http {
                     None => *own = Value::Null,
                 }
             }
-            let mut answered =
-                self.send(turn, node, op, (own, until), needs_login && !logs_in, deadline).await;
+            let mut answered = self.send(turn, node, op, (own, until), !logs_in, deadline).await;
             answered.transcript.splice(..0, transcript);
             if !answered.is_expired {
                 return answered;

@@ -168,11 +168,7 @@ impl LoggedIn {
                 done => done?,
             }
         }
-        if self.journal().state()?.restores.is_empty() {
-            Ok(())
-        } else {
-            self.revoke_lost_grants(images, from.as_ref()).await
-        }
+        self.revoke_lost_grants(images, from.as_ref()).await
     }
 }
 

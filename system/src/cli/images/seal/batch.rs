@@ -90,7 +90,7 @@ fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
 /// Seals all photos, and ends with a line of counts.
 pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) -> anyhow::Result<()> {
     let mut jobs = jobs(named, sealing.options.output.as_deref());
-    let me = who.logged_in_to_share().await?;
+    let me = who.caught_up().await?;
     Library::of(&me.home, &me.user)?;
     if let Some(folder) = sealing.options.output.as_ref().filter(|_| jobs.iter().any(Result::is_ok)) {
         std::fs::create_dir_all(folder).with_context(|| shown(folder))?;
