@@ -145,15 +145,26 @@ impl Reducer<'_> {
                 && counted.failed == counted.runs
                 && budget.began.elapsed() > CERTAIN_AFTER
         };
-        let more = if is_certain(counted) { 0 } else { REPETITIONS - counted.runs };
         let once = asked.map_or(budget.began.elapsed() + Duration::from_secs(1), |_| Duration::ZERO);
         let budget = Budget { limit: budget.limit.max(once), ..budget };
-        self.run_all(&failure, vec![failure.faults.clone(); more as usize], budget, |_, run| {
-            counted.runs += 1;
-            counted.failed += u32::from(failure.is_in(&run.outcome));
-            !is_certain(counted)
-        })
-        .await;
+        loop {
+            // A fault at a call that only fails now and then makes a poor regression test, unless it is repeated.
+            let repeated = [&failure.faults[..]; IN_A_ROW].concat();
+            let may_repeat = matches!(&failure.faults[..], [only] if is_aimed(only))
+                && is_survivable(&repeated, &self.known.inventory);
+            let is_unreliable = |counted: Reproduction| may_repeat && counted.failed < counted.runs;
+            let more = if is_certain(counted) { 0 } else { REPETITIONS - counted.runs };
+            self.run_all(&failure, vec![failure.faults.clone(); more as usize], budget, |_, run| {
+                counted.runs += 1;
+                counted.failed += u32::from(failure.is_in(&run.outcome));
+                !is_certain(counted) && !is_unreliable(counted)
+            })
+            .await;
+            if !is_unreliable(counted) || budget.began.elapsed() >= budget.limit {
+                break;
+            }
+            (failure.faults, counted) = (repeated, Reproduction { failed: 0, runs: 0 });
+        }
         (failure.scenario(), smallest, counted)
     }
 

@@ -98,10 +98,10 @@ const FIRST: [(Way, Phase, Filter); 16] = [
     // Each restart takes seconds, and there are far fewer HTTP calls than commits.
     (Stops(Caller), Request, HTTP_WRITES),
     (Kills(Callee), Reply, HTTP_WRITES),
+    (LOSE, Request, HTTP_WRITES),
     (Kills(Caller), Reply, COMMITS),
     (RESET, Request, COMMITS),
     (HOLD, Request, RACING),
-    (LOSE, Request, HTTP_WRITES),
     (LOSE, Reply, HTTP_WRITES),
     (OUTAGE, Request, HTTP_WRITES),
     (Stops(Caller), Request, NAMED_COMMITS),
@@ -226,8 +226,11 @@ impl Calls {
     /// How often a choice has been tried; `None` if it is not for this strategy.
     fn round(&self, choice: Choice) -> Option<usize> {
         let tries = self.tries.get(&choice.key()).copied().unwrap_or(0);
+        // Work that an ending caller drops is often delivered a second time by chance, which hides the loss.
+        let ends_caller = matches!(WAYS[choice.index], Kills(Caller) | Stops(Caller));
+        let first_tries = if ends_caller && HTTP_WRITES(choice.about) { 2 } else { 1 };
         match self.is_first {
-            true => choice.place().filter(|_| tries == 0 && choice.about.misses < 2).map(|_| 0),
+            true => choice.place().filter(|_| tries < first_tries && choice.about.misses < 2).map(|_| 0),
             false => Some(tries + choice.place().iter().count()),
         }
     }
