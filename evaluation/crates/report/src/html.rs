@@ -59,7 +59,7 @@ pub(crate) fn render(
     let names = run.scenario.operation_names();
     let has_requests = !run.scenario.runs_commands();
     let mut load = vec![
-        ("Flows", list(&traffic::flows(run), "Flows", loadgen_record::file::FLOWS)),
+        ("Flows", list(&traffic::flows(run, assessment), "Flows", loadgen_record::file::FLOWS)),
         ("Operations", html! { @if has_requests { (operations(run, assessment)) } }),
         ("Errors", list(&tables::errors(assessment, ERRORS, names), "Errors", crate::file::ERRORS)),
     ];

@@ -121,7 +121,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         out.push('\n');
     }
     out.extend(words::unstalled_note(assessment).map(|note| format!("{note}\n\n")));
-    list(&mut out, &crate::traffic::flows(run), loadgen_record::file::FLOWS);
+    list(&mut out, &crate::traffic::flows(run, assessment), loadgen_record::file::FLOWS);
     for warning in crate::traffic::warnings(run) {
         out.push_str(&format!("Warning: {}.\n\n", plain(&warning)));
     }

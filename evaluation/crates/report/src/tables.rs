@@ -32,7 +32,12 @@ impl Table {
         most: usize,
         row: impl Fn(&T) -> Vec<String>,
     ) -> Self {
-        Self { columns, rows: all.iter().take(most).map(row).collect(), more: all.len().saturating_sub(most) }
+        let mut rows = Vec::from_iter(all.iter().take(most).map(row));
+        // The last column is often for remarks, of which there may be none.
+        let width =
+            columns.len() - usize::from(rows.iter().all(|cells| cells.last().is_some_and(String::is_empty)));
+        rows.iter_mut().for_each(|cells| cells.truncate(width));
+        Self { columns: &columns[..width], rows, more: all.len().saturating_sub(most) }
     }
 }
 
@@ -115,10 +120,18 @@ pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
 
 /// The name and the figures of each kind of request, in the scenario's order.
 pub(crate) fn requests<'a>(run: &RunDirectory, assessment: &'a Assessment) -> Vec<(&'static str, &'a Tally)> {
+    let each = assessment.by_operation.iter();
+    let mut all = Vec::from_iter(each.map(|(kind, tally)| (run.scenario.operation_name(*kind), tally)));
+    in_order(run, &mut all, |(name, _)| name);
+    all
+}
+
+/// Sorts rows about requests or flows as the scenario has them.
+pub(crate) fn in_order<T>(run: &RunDirectory, rows: &mut [T], name: impl Fn(&T) -> &str) {
     let order = run.scenario.operations_in_order();
-    let mut all = Vec::from_iter(&assessment.by_operation);
-    all.sort_by_cached_key(|(kind, _)| order.iter().position(|other| other == *kind));
-    all.into_iter().map(|(kind, tally)| (run.scenario.operation_name(*kind), tally)).collect()
+    rows.sort_by_cached_key(|row| {
+        order.iter().position(|kind| run.scenario.operation_name(*kind) == name(row))
+    });
 }
 
 /// The limits on the request or flow of this name, with their results: `p99 < 200ms: met`.

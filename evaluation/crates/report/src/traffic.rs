@@ -11,7 +11,7 @@ use loadgen_record::{
 use loadgen_scenario::{OutcomeKind, custom::Driving};
 use serde::Serialize;
 
-use crate::tables::{self, Table};
+use crate::tables::{self, Table, in_order};
 
 /// The figures of a flow, warm-up included. Its latency is that of its steps together, without think time.
 #[derive(Serialize)]
@@ -120,7 +120,7 @@ fn time_or_dash(ms: Option<f64>) -> String {
     ms.map_or_else(|| "–".to_owned(), time)
 }
 
-pub(crate) fn flows(run: &RunDirectory) -> Table {
+pub(crate) fn flows(run: &RunDirectory, assessment: &Assessment) -> Table {
     let columns = &[
         "flow",
         "started",
@@ -133,10 +133,18 @@ pub(crate) fn flows(run: &RunDirectory) -> Table {
         "max",
         "duration p50",
         "duration p99",
+        "limits",
     ];
-    Table::of(columns, &FlowFigures::all(run), usize::MAX, |flow| {
+    let mut flows = FlowFigures::all(run);
+    in_order(run, &mut flows, |flow| flow.name);
+    Table::of(columns, &flows, usize::MAX, |flow| {
         let counts = [flow.started, flow.ok, flow.failed, flow.cut_off, flow.shed].map(thousands);
-        [flow.name.to_owned()].into_iter().chain(counts).chain(flow.latencies()).collect()
+        [flow.name.to_owned()]
+            .into_iter()
+            .chain(counts)
+            .chain(flow.latencies())
+            .chain([tables::limits_on(flow.name, run, assessment)])
+            .collect()
     })
 }
 
@@ -152,10 +160,8 @@ pub(crate) fn timings(run: &RunDirectory) -> Table {
         "connections",
         "repeats",
     ];
-    let (order, mut timings) = (run.scenario.operations_in_order(), Vec::from_iter(&run.traffic.timings));
-    timings.sort_by_cached_key(|one| {
-        order.iter().position(|kind| run.scenario.operation_name(*kind) == one.operation)
-    });
+    let mut timings = Vec::from_iter(&run.traffic.timings);
+    in_order(run, &mut timings, |one| &one.operation);
     Table::of(columns, &timings, usize::MAX, |one| {
         let mut cells = vec![one.operation.clone()];
         cells.extend(one.means_ms().map(time));

@@ -316,13 +316,31 @@
 
   /** Moves what lasts from one time to another to where it belongs. The elements are in the page, in the same order. */
   function lane(element, entries) {
-    entries.forEach(({ from, to }, place) => {
-      const { style } = element.children[place];
-      const [left, right] = [from, to ?? end].map((at) => Math.max(GUTTER, xOf(at, area.clientWidth)));
-      style.display = (to ?? end) < view.from || from > view.to ? "none" : "block";
-      style.left = `${left}px`;
-      style.width = `${Math.max(8, right - left)}px`;
+    const width = area.clientWidth;
+    const ruler = document.createElement("canvas").getContext("2d");
+    ruler.font = `12px ${getComputedStyle(element).fontFamily}`;
+    const bars = entries.map(({ from, to }, place) => {
+      const [left, right] = [from, to ?? end].map((at) => Math.max(GUTTER, xOf(at, width)));
+      const isShown = (to ?? end) >= view.from && from <= view.to;
+      return { child: element.children[place], place, left, right: Math.max(left + 12, right), isShown };
     });
+    for (const { child, place, left, right, isShown } of bars) {
+      // A label stands in its bar or beside it. Without room for all of it, only the tooltip has it.
+      const length = ruler.measureText(child.textContent).width + 12;
+      const isInside = left + length <= right;
+      const start = isInside ? left : right;
+      const covers = (other) =>
+        other.isShown && (other.place > place || !isInside) && other.place !== place &&
+        other.left < start + length && other.right >= start;
+      const fits = start + length <= width && !bars.some(covers);
+      child.classList.toggle("beside", fits && !isInside);
+      Object.assign(child.style, {
+        display: isShown ? "block" : "none",
+        left: `${left}px`,
+        width: `${right - left}px`,
+        textIndent: `${fits && isInside ? 0 : right - left}px`,
+      });
+    }
   }
 
   // ---- What a person does ------------------------------------------------------------------------------------------
