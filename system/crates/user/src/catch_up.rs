@@ -78,7 +78,6 @@ impl LoggedIn {
         if let Some(last) = state.restores.last() {
             let mut report = Report::default();
             let refused = self.replay(&state.restores, &new, &before.refused, &mut report).await;
-            state.unrecorded.extend(report.unrecorded.drain(..));
             lines.extend(report.lines());
             state.refused = match refused {
                 Ok(refused) => refused,
@@ -148,7 +147,7 @@ impl LoggedIn {
                     .iter()
                     .filter(|(_, views)| **views == Some(0) && !intent.withdrawn.contains_key(&image));
                 for (whom, _) in revoked {
-                    report.unrecorded.push((image, whom.clone()));
+                    self.note_unrecorded(image, whom);
                     report.add(
                         format!("lost, with your revocation for {whom}; only this device remembers that"),
                         &format!("image {image}"),
@@ -269,29 +268,12 @@ impl LoggedIn {
         Ok(self.own_images().await?.into_iter().map(|line| (line.image, line.title)).collect())
     }
 
-    /// Records the grants of these images as revoked that this device has made, and a restore has lost.
-    pub(crate) async fn revoke_lost_grants(
-        &self,
-        images: &[ImageId],
-        from: Option<&UserOrGroup>,
-    ) -> Result<(), UserError> {
-        let mut state = self.journal().state()?;
-        if state.restores.is_empty() {
-            return Ok(());
-        }
-        let (mut made, mut wanted) = (Intent::default(), Intent::default());
-        self.journal().changes()?.into_iter().for_each(|entry| made.add(entry));
-        for (image, viewers) in images.iter().filter_map(|image| made.views.remove_entry(image)) {
-            let meant = viewers.into_keys().filter(|whom| from.is_none_or(|from| from == whom));
-            meant.for_each(|whom| wanted.set(image, whom, 0));
-        }
-        let mut report = Report::default();
-        self.repeat_views(&wanted, &mut report).await?;
-        if !report.unrecorded.is_empty() {
-            state.unrecorded.extend(report.unrecorded);
-            self.journal().store_state(&state)?;
-        }
-        Ok(())
+    /// The grants of these images that this device has made, even if a restore has lost them.
+    pub(crate) fn journalled_grants(&self, images: &[ImageId]) -> BTreeSet<(ImageId, UserOrGroup)> {
+        let mut made = Intent::default();
+        self.journal().changes().into_iter().flatten().for_each(|entry| made.add(entry));
+        let own = images.iter().filter_map(|image| made.views.remove_entry(image));
+        own.flat_map(|(image, viewers)| viewers.into_keys().map(move |whom| (image, whom))).collect()
     }
 
     /// Returns the images that were taken back from somebody.
@@ -333,7 +315,7 @@ impl LoggedIn {
                     // folder again does not give the photo back.
                     None => {
                         if refusal_of(set(&[1, 0]).await)?.is_some() {
-                            report.unrecorded.push((image, whom.clone()));
+                            self.note_unrecorded(image, whom);
                         }
                         continue;
                     }

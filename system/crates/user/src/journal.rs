@@ -36,7 +36,7 @@ use veil_wire::client::{
     extension::{AnyAsked, ExtensionRequest},
 };
 
-use crate::{Home, StoredSession, UserOrGroup};
+use crate::{Home, StoredSession};
 
 /// The size at which `changes` replaces `changes.old`, bytes: about 100,000 changes.
 const MAX_BYTES: u64 = 16 << 20;
@@ -67,9 +67,6 @@ pub struct State {
     pub(crate) restores: BTreeSet<Restored>,
     /// Images that the cluster has refused to register again.
     pub(crate) refused: BTreeSet<ImageId>,
-    /// The revocations that a restored cluster could not record, because it lacked the image or the viewer.
-    #[serde(default)]
-    pub(crate) unrecorded: BTreeSet<(ImageId, UserOrGroup)>,
     /// What an interrupted attempt has done, and the user has yet to be told.
     pub(crate) untold: Vec<String>,
     /// When the device last repeated something, and what it told the user.

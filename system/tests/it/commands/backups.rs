@@ -237,6 +237,20 @@ fn a_revocation_holds_for_a_viewer_who_has_to_register_again_after_a_restore() {
 }
 
 #[test]
+fn a_grant_that_a_restore_has_lost_can_still_be_revoked() {
+    let ended = with_a_cluster(
+        r#"mkdir trip; { cat photo.png; echo lake; } > trip/lake.png
+        cy seal trip --album Trip
+        veil cluster backup cluster -o backup.tar
+        cy grant trip/lake.sealed.png dora 1
+        stop; veil cluster restore backup.tar new; start new
+        cy login cy; cy album revoke Trip
+        cy seal trip --album Trip --for dora=1"#,
+    );
+    assert!(ended.err.contains("dora gets no new views"), "{ended:?}");
+}
+
+#[test]
 fn a_queued_revocation_finds_an_album_whose_new_name_a_restore_has_lost() {
     with_a_cluster(
         r#"{ cat photo.png; echo lake; } | cy seal - -o lake.png --album Trip --for dora=1

@@ -1,11 +1,14 @@
-//! Remembers revocations on this device, because the directory records only those from cluster version 3 on.
+//! Remembers revocations on this device, because the directory records only those from cluster version 3 on, and
+//! none of a grant that a restore has lost.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use veil_client::ClientError;
 use veil_directory::{Grant, extension::album::Ending};
 use veil_types::ImageId;
 
-use crate::{Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, removed};
+use super::access::PhotoGrant;
+use crate::{LoggedIn, Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, removed};
 
 impl Queue {
     fn revoked_hint(&self, image: ImageId, whom: &UserOrGroup) -> PathBuf {
@@ -50,5 +53,46 @@ impl Queue {
                 || (grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file()));
             is_revoked.then_some(Ending::Revoked).or(recorded)
         }
+    }
+}
+
+impl LoggedIn {
+    fn unrecorded_hint(&self, image: ImageId) -> PathBuf {
+        self.hints().join(format!("{image}.unrecorded"))
+    }
+
+    fn unrecorded(&self, image: ImageId) -> BTreeSet<UserOrGroup> {
+        serde_json::from_slice(&fs::read(self.unrecorded_hint(image)).unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// Remembers a revocation that counts for as long as the directory has no such grant.
+    pub(crate) fn note_unrecorded(&self, image: ImageId, whom: &UserOrGroup) {
+        let mut all = self.unrecorded(image);
+        if all.insert(whom.clone()) {
+            write_hint(&self.unrecorded_hint(image), &serde_json::json!(all).to_string());
+        }
+    }
+
+    /// Call it before a single revocation is submitted. Its grant may be lost by the time the cluster gets it.
+    #[doc(hidden)]
+    pub fn note_wanted(&self, change: &QueuedChange) {
+        if let Some((image, whom, 0)) = change.views_set()
+            && self.journalled_grants(&[image]).contains(&(image, whom.clone()))
+        {
+            self.note_unrecorded(image, &whom);
+        }
+    }
+
+    /// The grants of these images, and the revoked ones that only this device knows.
+    pub(crate) async fn remembered_grants(&self, images: &[ImageId]) -> Result<Vec<PhotoGrant>, ClientError> {
+        let mut grants = self.photo_grants(images).await?;
+        for &image in images {
+            for whom in self.unrecorded(image) {
+                if !grants.iter().any(|grant| grant.image == image && grant.whom == whom) {
+                    grants.push(PhotoGrant { image, whom, left: 0, ending: Some(Ending::Revoked) });
+                }
+            }
+        }
+        Ok(grants)
     }
 }

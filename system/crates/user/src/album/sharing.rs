@@ -75,6 +75,13 @@ impl LoggedIn {
     ) -> Result<Vec<QueuedChange>, ClientError> {
         // Also those without views left: a grant may be on its way, or wait in the queue.
         let grants = self.photo_grants(images).await?;
+        let mut lost = self.journalled_grants(images);
+        for grant in &grants {
+            lost.remove(&(grant.image, grant.whom.clone()));
+        }
+        for (image, whom) in lost.iter().filter(|(_, whom)| from.is_none_or(|from| from == whom)) {
+            self.note_unrecorded(*image, whom);
+        }
         let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
         Ok(meant.map(|grant| self.grant(grant.image, &grant.whom, 0)).collect())
     }
@@ -114,7 +121,7 @@ impl LoggedIn {
             (false, _) => None,
         };
         let (is_album, views) = (album.is_some(), views.unwrap_or(ask.views));
-        let all = self.photo_grants(&album.map_or_else(|| vec![image], |album| album.images())).await?;
+        let all = self.remembered_grants(&album.map_or_else(|| vec![image], |album| album.images())).await?;
         let viewer = UserOrGroup::User(user.clone());
         let names = self.names_of(user, &all).await?;
         let mut photos = BTreeMap::from([(image, Vec::new())]);

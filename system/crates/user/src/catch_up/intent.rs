@@ -37,7 +37,7 @@ pub(super) struct Intent {
 }
 
 impl Intent {
-    pub(super) fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
+    fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
         self.views.entry(image).or_default().insert(whom, Some(views));
     }
 

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use veil_types::{ImageId, count_of};
+use veil_types::count_of;
 
-use crate::{UserOrGroup, split_title};
+use crate::split_title;
 
 /// How many things a list names.
 const NAMED: usize = 10;
 
 /// What was done, as lists under their headings, for each album and for all else.
 #[derive(Default)]
-pub(super) struct Report {
-    lists: BTreeMap<Option<String>, Vec<List>>,
-    /// The revocations that the cluster could not record.
-    pub(super) unrecorded: Vec<(ImageId, UserOrGroup)>,
-}
+pub(super) struct Report(BTreeMap<Option<String>, Vec<List>>);
 
 struct List {
     heading: String,
@@ -33,7 +29,7 @@ impl Report {
     }
 
     fn push(&mut self, heading: String, (album, item): (Option<&str>, &str)) {
-        let lists = self.lists.entry(album.map(str::to_owned)).or_default();
+        let lists = self.0.entry(album.map(str::to_owned)).or_default();
         match lists.iter_mut().find(|list| list.heading == heading) {
             Some(list) => list.items.push(item.to_owned()),
             None => lists.push(List { heading, items: vec![item.to_owned()] }),
@@ -42,8 +38,8 @@ impl Report {
 
     /// A line for each album, and then one for each other list.
     pub(super) fn lines(mut self) -> impl Iterator<Item = String> {
-        let others = self.lists.remove(&None).unwrap_or_default();
-        let albums = self.lists.into_iter().map(|(album, lists)| {
+        let others = self.0.remove(&None).unwrap_or_default();
+        let albums = self.0.into_iter().map(|(album, lists)| {
             let lists: Vec<_> = lists.into_iter().map(List::text).collect();
             format!("album \"{}\": {}", album.unwrap_or_default(), lists.join("; "))
         });

@@ -232,9 +232,6 @@ impl Queue {
             let Some(waiting) = waiting else { return Ok(()) };
             // `None` if it was cancelled in the meantime.
             if let Some(end) = self.settle(&waiting, &mut ask).await? {
-                if let Some((image, whom, 0)) = waiting.change.views_set() {
-                    Box::pin(self.me.revoke_lost_grants(&[image], Some(&whom))).await?;
-                }
                 self.cancel(waiting.number)?;
                 on_settled(Settled { waiting, end });
             }

@@ -168,7 +168,7 @@ impl LoggedIn {
                 done => done?,
             }
         }
-        self.revoke_lost_grants(images, from.as_ref()).await
+        Ok(())
     }
 }
 

@@ -44,14 +44,10 @@ impl LoggedIn {
         let noted = self.sealed_before(photo, title);
         let hint = noted.filter(|_| same.is_empty());
         let all: Vec<_> = same.iter().chain(&similar).map(|sealed| sealed.image).chain(hint).collect();
-        let grants = self.photo_grants(&all).await?;
+        let grants = self.remembered_grants(&all).await?;
         let mut new = viewers.clone();
         new.retain(|whom| grants.iter().all(|grant| grant.whom != *whom));
         let mut taken_back = self.taken_back(&grants, viewers).await?;
-        let unrecorded = self.journal().state().unwrap_or_default().unrecorded;
-        taken_back.extend(
-            new.extract_if(.., |whom| all.iter().any(|image| unrecorded.contains(&(*image, whom.clone())))),
-        );
         if !new.is_empty() && self.has_recovered(&all).await? {
             taken_back.extend(new);
         }
