@@ -52,6 +52,28 @@ struct Sent {
     copies: Inventory,
     /// The image after which recovery records are fetched again next, because titles and keys change.
     refreshed: Option<ImageId>,
+    /// The changes that were sent since the survey last agreed with the directory. The leader ignores one that contradicts
+    /// the directory, even if the image is undeleted a moment later.
+    doubtful: BTreeSet<ImageId>,
+    /// Those to send again, now that it agrees.
+    due: BTreeSet<ImageId>,
+}
+
+impl Sent {
+    /// The images to report, so that the leader has these copies.
+    fn changes(&mut self, copies: &Inventory) -> BTreeSet<ImageId> {
+        let gone = self.copies.keys().filter(|image| !copies.contains_key(image));
+        let new = copies.keys().filter(|image| self.copies.get(image) != copies.get(image));
+        new.chain(gone).copied().chain(std::mem::take(&mut self.due)).collect()
+    }
+
+    fn note_reply(&mut self, page: &[ImageId], agrees: bool) {
+        if agrees {
+            self.due.append(&mut self.doubtful);
+        } else {
+            self.doubtful.extend(page);
+        }
+    }
 }
 
 struct Reporter<'a> {
@@ -139,10 +161,7 @@ impl Reporter<'_> {
         }
         // The first report of its own makes the leader forget the others of this session.
         for (owner, copies) in all.remove_entry(&me.user).into_iter().chain(all) {
-            let current = self.send(&owner, copies).await?;
-            if listed.get(&owner).is_some_and(|surveyed| surveyed.len() != current) {
-                self.suspicion.raise();
-            }
+            self.send(&owner, copies, listed.get(&owner).map(BTreeSet::len)).await?;
         }
         stored
     }
@@ -203,16 +222,19 @@ impl Reporter<'_> {
         Ok(())
     }
 
-    /// Sends what has changed. Returns how many images the directory lists.
-    async fn send(&mut self, owner: &UserName, copies: Inventory) -> Result<usize, PeerError> {
+    /// Sends what has changed. Asks for a survey unless the directory lists as many images as were `surveyed`.
+    async fn send(
+        &mut self,
+        owner: &UserName,
+        copies: Inventory,
+        surveyed: Option<usize>,
+    ) -> Result<(), PeerError> {
         let Surveyor { me, library, .. } = self.surveyor;
         let sent = self.sent.entry(owner.clone()).or_default();
         // After a failure, the next attempt sends everything.
         let mut base = sent.version.take();
         sent.copies.retain(|_, _| base.is_some());
-        let gone = sent.copies.keys().filter(|image| !copies.contains_key(image));
-        let new = copies.keys().filter(|image| sent.copies.get(image) != copies.get(image));
-        let mut changed = Vec::from_iter(new.chain(gone).copied());
+        let mut changed = Vec::from_iter(sent.changes(&copies));
         let copy = |image| match *copies.get(&image)? {
             Held::Intact => Some(HeldCopy::Intact),
             Held::Unlisted(until_ms) => Some(HeldCopy::Unlisted(library.library().record(image)?, until_ms)),
@@ -222,7 +244,7 @@ impl Reporter<'_> {
         loop {
             let page = changed.split_off(changed.len().saturating_sub(MAX_RECORDS));
             let version = base.filter(|_| page.is_empty()).unwrap_or_else(|| me.client.request_id().0);
-            let changes = page.into_iter().map(|image| (image, copy(image))).collect();
+            let changes = page.iter().map(|&image| (image, copy(image))).collect();
             let update = Update {
                 owner: owner.clone(),
                 base,
@@ -231,11 +253,33 @@ impl Reporter<'_> {
                 is_complete: was_whole || changed.is_empty(),
             };
             let updated = me.client.update_inventory(update).timeout(me.timeout).await?;
+            let agrees = surveyed.is_none_or(|count| count == updated.listed as usize);
+            sent.note_reply(&page, agrees);
+            if !agrees {
+                self.suspicion.raise();
+            }
             base = updated.is_applied.then_some(version);
             if base.is_none() || changed.is_empty() {
                 (sent.version, sent.copies) = (base, copies);
-                return Ok(updated.listed as usize);
+                return Ok(());
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_that_was_reported_while_its_image_was_deleted_is_reported_once_more() {
+        let (mut sent, copies) = (Sent::default(), Inventory::from([(ImageId(1), Held::Intact)]));
+        let counts = [false, false, true, true, true].map(|agrees| {
+            let page = Vec::from_iter(sent.changes(&copies));
+            sent.note_reply(&page, agrees);
+            sent.copies = copies.clone();
+            page.len()
+        });
+        assert_eq!(counts, [1, 0, 0, 1, 0]);
     }
 }
