@@ -59,13 +59,11 @@ pub(crate) async fn run(args: GrantArgs) -> anyhow::Result<()> {
         let text = format!("group {group} has {left}");
         let json = json!({ "image": image.to_string(), "group": group.as_str(), "views_left": views });
         let grant = QueuedChange::GroupGrant(SetGroupGrant { owner, image, group, views });
-        me.note_wanted(&grant);
         return submit(&me, &who.cluster, grant, text, json).await;
     }
     let viewer = UserName::typed(&viewer)?;
     let text = format!("{viewer} has {left}");
     let json = json!({ "image": image.to_string(), "viewer": viewer.as_str(), "views_left": views });
     let grant = QueuedChange::Grant(SetGrant { owner, image, viewer, views });
-    me.note_wanted(&grant);
     submit(&me, &who.cluster, grant, text, json).await
 }

@@ -197,16 +197,17 @@ fn invitations_and_codes_work_after_the_cluster_has_moved() {
 fn the_operator_can_keep_revoked_views_from_returning_without_the_owners_device() {
     with_a_cluster(
         r#"veil cluster backup cluster -o backup.tar
-        stop; veil cluster restore backup.tar new --revoke-views
-        veil cluster recover --config cluster/n1/node.toml --yes --revoke-views
-        for folder in cluster new; do
-            if [ $folder = new ]; then start new; else veil node --config cluster/n1/node.toml & fi
-            as_operator $folder login dora
-            as_operator $folder view photo.sealed.png -o seen.png && exit 1
-            cy login cy; cy grant photo.sealed.png dora 1
-            as_operator $folder view photo.sealed.png -o $folder.png; cmp photo.png $folder.png
-            stop
-        done"#,
+        is_revoked_until_granted() {
+            as_operator new login dora
+            as_operator new view photo.sealed.png -o seen.png && exit 1
+            cy login cy; cy grant photo.sealed.png dora 5
+            as_operator new view photo.sealed.png -o $1; cmp photo.png $1
+        }
+        stop; veil cluster restore backup.tar new --revoke-views; start new
+        is_revoked_until_granted restored.png
+        stop; veil cluster recover --config new/n1/node.toml --yes --revoke-views
+        veil node --config new/n1/node.toml &
+        is_revoked_until_granted recovered.png"#,
     );
 }
 

@@ -92,6 +92,9 @@ impl Answers {
     /// Grants views to the user who has asked, unless they were ever granted some before, directly or through a group.
     async fn grant(&self, image: ImageId, user: UserName, views: u32) -> Result<bool, ClientError> {
         let (owner, client) = (self.me.user.clone(), &self.me.client);
+        if self.me.has_lost_revocations(image).await? {
+            return Ok(false);
+        }
         let details = client.image(owner.clone(), image).await?;
         let groups = details.group_grants.iter().map(|(group, _)| group).collect();
         let groups = members_of(client, &self.me.user, groups).await?;

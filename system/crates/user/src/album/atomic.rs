@@ -20,6 +20,7 @@ impl LoggedIn {
         changes: &[QueuedChange],
         mut on_settled: impl FnMut(Settled),
     ) -> Result<Submitted, UserError> {
+        self.note_wanted(changes);
         if let [change] = changes {
             return self.submit(change.clone(), on_settled).await;
         }

@@ -57,30 +57,49 @@ impl Queue {
 }
 
 impl LoggedIn {
-    fn unrecorded_hint(&self, image: ImageId) -> PathBuf {
+    /// A folder with an empty file for each viewer.
+    fn unrecorded_hints(&self, image: ImageId) -> PathBuf {
         self.hints().join(format!("{image}.unrecorded"))
     }
 
-    fn unrecorded(&self, image: ImageId) -> BTreeSet<UserOrGroup> {
-        serde_json::from_slice(&fs::read(self.unrecorded_hint(image)).unwrap_or_default()).unwrap_or_default()
+    fn unrecorded(&self, image: ImageId) -> Vec<UserOrGroup> {
+        let files = fs::read_dir(self.unrecorded_hints(image)).into_iter().flatten().flatten();
+        files.filter_map(|file| file.file_name().to_str()?.parse().ok()).collect()
     }
 
     /// Remembers a revocation that counts for as long as the directory has no such grant.
     pub(crate) fn note_unrecorded(&self, image: ImageId, whom: &UserOrGroup) {
-        let mut all = self.unrecorded(image);
-        if all.insert(whom.clone()) {
-            write_hint(&self.unrecorded_hint(image), &serde_json::json!(all).to_string());
+        write_hint(&self.unrecorded_hints(image).join(whom.to_string()), "");
+    }
+
+    /// Remembers the revocations among these changes. Their grants may be lost by the time the cluster gets them.
+    pub(crate) fn note_wanted(&self, changes: &[QueuedChange]) {
+        let (revoked, granted): (Vec<_>, Vec<_>) =
+            changes.iter().filter_map(QueuedChange::views_set).partition(|(.., views)| *views == 0);
+        for (image, whom, _) in granted {
+            // There is usually none.
+            let _ = fs::remove_file(self.unrecorded_hints(image).join(whom.to_string()));
+        }
+        if revoked.is_empty() {
+            return;
+        }
+        let made = self.journalled_grants(&Vec::from_iter(revoked.iter().map(|(image, ..)| *image)));
+        // After a restore, another device may have made the grant.
+        let was_restored = self.journal().state().is_ok_and(|state| !state.restores.is_empty());
+        for (image, whom, _) in revoked {
+            if was_restored || made.contains(&(image, whom.clone())) {
+                self.note_unrecorded(image, &whom);
+            }
         }
     }
 
-    /// Call it before a single revocation is submitted. Its grant may be lost by the time the cluster gets it.
+    /// Whether an image may have been taken back from somebody whom its grants do not name.
     #[doc(hidden)]
-    pub fn note_wanted(&self, change: &QueuedChange) {
-        if let Some((image, whom, 0)) = change.views_set()
-            && self.journalled_grants(&[image]).contains(&(image, whom.clone()))
-        {
-            self.note_unrecorded(image, &whom);
-        }
+    pub async fn has_lost_revocations(&self, image: ImageId) -> Result<bool, ClientError> {
+        self.ensure_revocations_hold().await?;
+        let grants = self.photo_grants(&[image]).await?;
+        let is_lost = |whom: &UserOrGroup| grants.iter().all(|grant| grant.whom != *whom);
+        Ok(self.unrecorded(image).iter().any(is_lost) || self.has_recovered(&[image]).await?)
     }
 
     /// The grants of these images, and the revoked ones that only this device knows.

@@ -75,12 +75,12 @@ impl LoggedIn {
     ) -> Result<Vec<QueuedChange>, ClientError> {
         // Also those without views left: a grant may be on its way, or wait in the queue.
         let grants = self.photo_grants(images).await?;
-        let mut lost = self.journalled_grants(images);
-        for grant in &grants {
-            lost.remove(&(grant.image, grant.whom.clone()));
-        }
-        for (image, whom) in lost.iter().filter(|(_, whom)| from.is_none_or(|from| from == whom)) {
-            self.note_unrecorded(*image, whom);
+        if let Some(from) = from {
+            self.note_wanted(&Vec::from_iter(images.iter().map(|image| self.grant(*image, from, 0))));
+        } else {
+            self.journalled_grants(images)
+                .iter()
+                .for_each(|(image, whom)| self.note_unrecorded(*image, whom));
         }
         let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
         Ok(meant.map(|grant| self.grant(grant.image, &grant.whom, 0)).collect())

@@ -130,4 +130,12 @@ fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_tim
         (scene.names(&trash).len(), scene.names(&trash.with_file_name("records"))),
         (0, vec![images[0].clone()])
     );
+
+    // Requests are answered in the order of their images.
+    scene.done(["rules", "--for", "ben=1", "--user", "anna"]);
+    let later = seal(&scene, &[], "4.png");
+    for image in [&images[0], &later] {
+        scene.done(["request", "anna", image, "--user", "ben"]);
+    }
+    assert_eq!(anna.wait_for("answered")["image"], *later);
 }
