@@ -135,7 +135,7 @@ fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_tim
     scene.done(["rules", "--for", "ben=1", "--user", "anna"]);
     let later = seal(&scene, &[], "4.png");
     for image in [&images[0], &later] {
-        scene.done(["request", "anna", image, "--user", "ben"]);
+        scene.done(["request", "anna", image, "--views", "1", "--user", "ben"]);
     }
     assert_eq!(anna.wait_for("answered")["image"], *later);
 }
