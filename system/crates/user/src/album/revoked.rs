@@ -74,12 +74,9 @@ impl LoggedIn {
 
     /// Remembers the revocations among these changes. Their grants may be lost by the time the cluster gets them.
     pub(crate) fn note_wanted(&self, changes: &[QueuedChange]) {
-        let (revoked, granted): (Vec<_>, Vec<_>) =
-            changes.iter().filter_map(QueuedChange::views_set).partition(|(.., views)| *views == 0);
-        for (image, whom, _) in granted {
-            // There is usually none.
-            let _ = fs::remove_file(self.unrecorded_hints(image).join(whom.to_string()));
-        }
+        let revoked = Vec::from_iter(
+            changes.iter().filter_map(QueuedChange::views_set).filter(|(.., views)| *views == 0),
+        );
         if revoked.is_empty() {
             return;
         }

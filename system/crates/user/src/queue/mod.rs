@@ -232,6 +232,10 @@ impl Queue {
             let Some(waiting) = waiting else { return Ok(()) };
             // `None` if it was cancelled in the meantime.
             if let Some(end) = self.settle(&waiting, &mut ask).await? {
+                // The outage may have ended with a restore that lacks the grant.
+                if let Some((image, whom, 0)) = waiting.change.views_set() {
+                    self.me.note_unrecorded(image, &whom);
+                }
                 self.cancel(waiting.number)?;
                 on_settled(Settled { waiting, end });
             }
