@@ -46,7 +46,7 @@ pub struct HuntArgs {
 /// The options that `hunt` and `replay` share.
 #[derive(Debug, Args)]
 pub(crate) struct CommonArgs {
-    /// How many runs to make at once. By default, as many as the CPUs allow, or one for an application, or if runs might share data.
+    /// How many runs to make at once. By default, as many as the CPUs allow, but one while a hunt searches an application, or if runs might share data.
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub(crate) jobs: Option<u16>,
     /// Print JSON: the verdict, the summary of the failing run, and what was tried.
