@@ -312,9 +312,11 @@ impl LoggedIn {
                         continue;
                     }
                     // The grant was lost too. An atomic grant and revocation records it as revoked, so that adding the
-                    // folder again does not give the photo back.
+                    // folder again does not give the photo back. But it would show the title to somebody who never had a grant.
                     None => {
-                        if refusal_of(set(&[1, 0]).await)?.is_some() {
+                        if intent.ungranted.contains(&(image, whom.clone()))
+                            || refusal_of(set(&[1, 0]).await)?.is_some()
+                        {
                             self.note_unrecorded(image, whom);
                         }
                         continue;

@@ -41,7 +41,7 @@ use crate::{Home, StoredSession};
 /// The size at which `changes` replaces `changes.old`, bytes: about 100,000 changes.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// A change that the cluster has confirmed.
+/// A change that the cluster has answered.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// When, milliseconds since the Unix epoch.
@@ -55,6 +55,8 @@ pub(crate) enum Noted {
     Extension(ExtensionCommand),
     /// An image was sealed for these viewers.
     Sealed(ImageId, Vec<Grantee>),
+    /// A revocation that found nothing to revoke after a restore.
+    Ineffective(Box<Change>),
 }
 
 /// How far a device has dealt with restores.

@@ -30,7 +30,7 @@ pub struct RecoverArgs {
     /// Recover the cluster. Without this option, nothing is changed.
     #[arg(long)]
     yes: bool,
-    /// Take every photo back from all its viewers, so that no revoked or used view returns. Owners then share again.
+    /// Take every photo back from all its viewers, so that none of the old grants works. Owners then share again.
     #[arg(long)]
     revoke_views: bool,
     /// Print JSON, for scripts.

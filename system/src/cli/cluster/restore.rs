@@ -72,7 +72,7 @@ pub(crate) struct RestoreArgs {
     /// Restore onto different hosts, given as for `veil cluster init`. Users then run `veil cluster use NAME --nodes`.
     #[arg(long = "host", value_name = "HOST", conflicts_with = "published_host")]
     hosts: Vec<String>,
-    /// Take every photo back from all its viewers, so that no revoked or used view returns. Owners then share again.
+    /// Take every photo back from all its viewers, so that none of the old grants works. Owners then share again.
     #[arg(long)]
     revoke_views: bool,
     #[command(flatten)]

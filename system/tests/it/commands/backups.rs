@@ -264,3 +264,41 @@ fn a_queued_revocation_finds_an_album_whose_new_name_a_restore_has_lost() {
         ! as_operator new view lake.png -o seen.png"#,
     );
 }
+
+#[test]
+fn a_revocation_that_found_no_grant_after_a_restore_holds_when_a_newer_backup_is_restored() {
+    let ended = with_a_cluster(
+        r#"{ cat photo.png; echo lake; } | cy seal - -o lake.png --album Trip
+        { cat photo.png; echo private; } | cy seal - -o private.png --album Trip
+        veil cluster backup cluster -o older.tar
+        cy grant lake.png dora 1
+        veil cluster backup cluster -o newer.tar
+        stop; veil album revoke Trip dora --home cy --timeout 1s || test $? = 75
+        veil cluster restore older.tar first; start first
+        cy login cy; cy list
+        stop; veil cluster restore newer.tar second; start second
+        cy login cy; as_operator second login dora
+        as_operator second view photo.sealed.png -o other.png
+        cy describe lake.png | grep dora
+        cy describe private.png | grep dora && exit 1
+        ! as_operator second view lake.png -o seen.png"#,
+    );
+    assert!(ended.err.contains("this misses what your other devices have moved"), "{ended:?}");
+}
+
+#[test]
+fn a_queued_revocation_of_a_lost_grant_from_another_device_outlasts_a_cancelled_grant() {
+    let ended = with_a_cluster(
+        r#"laptop() { veil "$@" --home laptop --timeout 60s; }
+        queue() { veil "$@" --home cy --timeout 1s || test $? = 75; }
+        laptop join "$(cy pair)"; as_operator cluster register eve --no-password
+        veil cluster backup cluster -o backup.tar
+        laptop grant photo.sealed.png eve 1
+        stop; queue revoke photo.sealed.png eve
+        veil cluster restore backup.tar new; start new
+        cy login cy; cy list
+        stop; queue grant photo.sealed.png eve 1; cy queue --cancel 2; start new
+        mkdir again; cp photo.png again; cy seal again --for eve=1"#,
+    );
+    assert!(ended.err.contains("eve gets no new views"), "{ended:?}");
+}

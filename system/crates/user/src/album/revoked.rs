@@ -4,11 +4,24 @@
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use veil_client::ClientError;
-use veil_directory::{Grant, extension::album::Ending};
+use veil_directory::{Change, Grant, extension::album::Ending};
 use veil_types::ImageId;
 
 use super::access::PhotoGrant;
-use crate::{LoggedIn, Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, removed};
+use crate::{
+    LoggedIn, Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, journal::Noted, removed,
+};
+
+impl QueuedChange {
+    /// The change of the directory, if this one revokes a grant.
+    pub(crate) fn as_revocation(&self) -> Option<Change> {
+        match self {
+            Self::Grant(set) if set.views == 0 => Some(set.clone().into()),
+            Self::GroupGrant(set) if set.views == 0 => Some(set.clone().into()),
+            _ => None,
+        }
+    }
+}
 
 impl Queue {
     fn revoked_hint(&self, image: ImageId, whom: &UserOrGroup) -> PathBuf {
@@ -82,11 +95,25 @@ impl LoggedIn {
         }
         let made = self.journalled_grants(&Vec::from_iter(revoked.iter().map(|(image, ..)| *image)));
         // After a restore, another device may have made the grant.
-        let was_restored = self.journal().state().is_ok_and(|state| !state.restores.is_empty());
+        let was_restored = self.was_restored_since(0);
         for (image, whom, _) in revoked {
             if was_restored || made.contains(&(image, whom.clone())) {
                 self.note_unrecorded(image, &whom);
             }
+        }
+    }
+
+    /// Whether this device knows of a restore at this time or later.
+    pub(crate) fn was_restored_since(&self, since_ms: u64) -> bool {
+        self.journal().state().is_ok_and(|state| state.restores.iter().any(|one| one.at_ms >= since_ms))
+    }
+
+    /// Journals revocations that found nothing to revoke in a restored directory. The operator may yet restore a newer backup,
+    /// which has what they were meant for.
+    pub(crate) fn note_ineffective(&self, changes: impl IntoIterator<Item = Change>) {
+        if self.was_restored_since(0) {
+            let journal = self.journal();
+            changes.into_iter().for_each(|change| journal.record(Noted::Ineffective(Box::new(change))));
         }
     }
 

@@ -75,13 +75,16 @@ impl LoggedIn {
     ) -> Result<Vec<QueuedChange>, ClientError> {
         // Also those without views left: a grant may be on its way, or wait in the queue.
         let grants = self.photo_grants(images).await?;
-        if let Some(from) = from {
-            self.note_wanted(&Vec::from_iter(images.iter().map(|image| self.grant(*image, from, 0))));
-        } else {
-            self.journalled_grants(images)
-                .iter()
-                .for_each(|(image, whom)| self.note_unrecorded(*image, whom));
+        let mut wanted = match from {
+            Some(from) => images.iter().map(|image| (*image, from.clone())).collect(),
+            None => self.journalled_grants(images),
+        };
+        let revoke = |(image, whom): &(ImageId, UserOrGroup)| self.grant(*image, whom, 0);
+        self.note_wanted(&Vec::from_iter(wanted.iter().map(revoke)));
+        for grant in &grants {
+            wanted.remove(&(grant.image, grant.whom.clone()));
         }
+        self.note_ineffective(wanted.iter().filter_map(|one| revoke(one).as_revocation()));
         let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
         Ok(meant.map(|grant| self.grant(grant.image, &grant.whom, 0)).collect())
     }

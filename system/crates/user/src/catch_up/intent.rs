@@ -1,6 +1,6 @@
 //! Folds the entries of a journal into what the user has wanted last. It does no I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use veil_directory::{
     Change, REQUEST_WINDOW_MS, Role, Withdraw,
@@ -23,6 +23,8 @@ use crate::{
 pub(super) struct Intent {
     /// The views that were set last; `None` for those that an image was sealed with.
     pub(super) views: BTreeMap<ImageId, BTreeMap<UserOrGroup, Option<u32>>>,
+    /// The revocations among them of which no grant is known.
+    pub(super) ungranted: BTreeSet<(ImageId, UserOrGroup)>,
     /// When each image was deleted last.
     pub(super) withdrawn: BTreeMap<ImageId, u64>,
     /// The images that were brought back after that.
@@ -38,7 +40,14 @@ pub(super) struct Intent {
 
 impl Intent {
     fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
+        self.ungranted.remove(&(image, whom.clone()));
         self.views.entry(image).or_default().insert(whom, Some(views));
+    }
+
+    fn revoke_if_granted(&mut self, image: ImageId, whom: UserOrGroup) {
+        if self.views.entry(image).or_default().insert(whom.clone(), Some(0)).is_none() {
+            self.ungranted.insert((image, whom));
+        }
     }
 
     pub(super) fn add(&mut self, Entry { at_ms, change }: Entry) {
@@ -75,6 +84,13 @@ impl Intent {
                 self.albums.extend(moved.images.iter().map(|image| (*image, moved.album.clone())));
             }
             Noted::Extension(_) => {}
+            Noted::Ineffective(change) => match *change {
+                Change::SetGrant(set) => self.revoke_if_granted(set.image, UserOrGroup::User(set.viewer)),
+                Change::SetGroupGrant(set) => {
+                    self.revoke_if_granted(set.image, UserOrGroup::Group(set.group))
+                }
+                other => self.add_base(other),
+            },
             Noted::Sealed(image, viewers) => {
                 for viewer in viewers {
                     self.views.entry(image).or_default().entry(UserOrGroup::of(viewer)).or_default();

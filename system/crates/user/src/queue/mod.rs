@@ -122,7 +122,10 @@ impl LoggedIn {
                 let is_open = matches!(error, ClientError::OutcomeUnknown { .. });
                 queue.add(change, is_open.then_some(turn.request))
             }
-            Err(error) => Err(error.into()),
+            Err(error) => {
+                self.note_ineffective(change.as_revocation());
+                Err(error.into())
+            }
         }
     }
 }
@@ -235,6 +238,9 @@ impl Queue {
                 // The outage may have ended with a restore that lacks the grant.
                 if let Some((image, whom, 0)) = waiting.change.views_set() {
                     self.me.note_unrecorded(image, &whom);
+                }
+                if end != SettledAs::Done {
+                    self.me.note_ineffective(waiting.change.as_revocation());
                 }
                 self.cancel(waiting.number)?;
                 on_settled(Settled { waiting, end });

@@ -8,8 +8,8 @@ use std::{collections::BTreeSet, fmt, fs, io::ErrorKind};
 use serde::{Deserialize, Serialize};
 use veil_client::ClientError;
 use veil_directory::{
-    Block, Change, EndSession, EndSessions, Refusal, RemoveMember, RevokeInvitation, Role, SetRole,
-    extension::album::split_title,
+    Block, Change, EndSession, EndSessions, REQUEST_WINDOW_MS, Refusal, RemoveMember, RevokeInvitation, Role,
+    SetRole, extension::album::split_title,
 };
 use veil_env::{FileError, files::secret, moment, os_error::with_causes, system_clock};
 use veil_types::{GroupName, ImageId, UserName, count_of, text::best_matches};
@@ -152,7 +152,13 @@ impl LoggedIn {
                 return self.lock_out(&devices.without(lost)).await;
             }
         };
-        Ok(client.repeat(change).timeout(timeout).await?)
+        let result = client.repeat(change.clone()).timeout(timeout).await;
+        if matches!(change, Change::RemoveMember(_) | Change::SetRole(_) | Change::Block(_))
+            && matches!(&result, Err(ClientError::Refused(refusal)) if refusal.is_remembered())
+        {
+            self.note_ineffective([change]);
+        }
+        Ok(result?)
     }
 
     pub(crate) async fn take_back(
@@ -240,6 +246,15 @@ impl Queue {
             return Err(ClientError::Refused(Refusal::NoSession).into());
         }
         match me.carry_out(change.clone()).await {
+            Ok(())
+                if matches!(change, Revocation::Album(..) | Revocation::Views(_, None))
+                    && me.was_restored_since(since_ms.saturating_sub(REQUEST_WINDOW_MS)) =>
+            {
+                veil_env::warn!(
+                    "done now, queued at {at}: {change}. The cluster was restored, so this misses what your other \
+                     devices have moved or shared since the backup: log in there, and repeat it"
+                );
+            }
             Ok(()) => veil_env::warn!("done now, queued at {at}: {change}"),
             Err(UserError::Client(error) | UserError::NotRekeyed { error, .. }) if !is_final(&error) => {
                 return Err(error.into());
