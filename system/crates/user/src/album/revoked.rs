@@ -5,12 +5,16 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use veil_client::ClientError;
 use veil_directory::{Change, Grant, extension::album::Ending};
+use veil_env::system_clock;
 use veil_types::ImageId;
 
 use super::access::PhotoGrant;
 use crate::{
     LoggedIn, Queue, QueuedChange, Revocation, UserOrGroup, device::hint::write_hint, journal::Noted, removed,
 };
+
+/// How long after a restore the operator may still replace it by one from a newer backup, milliseconds.
+const RECENT_MS: u64 = 30 * 24 * 3_600_000;
 
 impl QueuedChange {
     /// The change of the directory, if this one revokes a grant.
@@ -111,7 +115,7 @@ impl LoggedIn {
     /// Journals revocations that found nothing to revoke in a restored directory. The operator may yet restore a newer backup,
     /// which has what they were meant for.
     pub(crate) fn note_ineffective(&self, changes: impl IntoIterator<Item = Change>) {
-        if self.was_restored_since(0) {
+        if self.was_restored_since(system_clock()().saturating_sub(RECENT_MS)) {
             let journal = self.journal();
             changes.into_iter().for_each(|change| journal.record(Noted::Ineffective(Box::new(change))));
         }

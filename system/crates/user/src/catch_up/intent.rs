@@ -87,7 +87,7 @@ impl Intent {
             Noted::Ineffective(change) => match *change {
                 Change::SetGrant(set) => self.revoke_if_granted(set.image, UserOrGroup::User(set.viewer)),
                 Change::SetGroupGrant(set) => {
-                    self.revoke_if_granted(set.image, UserOrGroup::Group(set.group))
+                    self.revoke_if_granted(set.image, UserOrGroup::Group(set.group));
                 }
                 other => self.add_base(other),
             },

@@ -123,7 +123,9 @@ impl LoggedIn {
                 queue.add(change, is_open.then_some(turn.request))
             }
             Err(error) => {
-                self.note_ineffective(change.as_revocation());
+                if matches!(&error, ClientError::Refused(refusal) if refusal.is_remembered()) {
+                    self.note_ineffective(change.as_revocation());
+                }
                 Err(error.into())
             }
         }

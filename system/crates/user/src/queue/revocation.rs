@@ -154,7 +154,9 @@ impl LoggedIn {
         };
         let result = client.repeat(change.clone()).timeout(timeout).await;
         if matches!(change, Change::RemoveMember(_) | Change::SetRole(_) | Change::Block(_))
-            && matches!(&result, Err(ClientError::Refused(refusal)) if refusal.is_remembered())
+            && let Err(ClientError::Refused(
+                Refusal::UnknownUser { .. } | Refusal::UnknownGroup { .. } | Refusal::NotMember { .. },
+            )) = &result
         {
             self.note_ineffective([change]);
         }
