@@ -163,6 +163,24 @@ fn secrets_are_found_in_every_form() {
 }
 
 #[test]
+fn a_password_that_a_template_encodes_is_moved() {
+    let scenario = parse(
+        r#"
+        [client.http.a]
+        request = "GET /"
+        headers.Authorization = "Basic {{ 'admin:hush' | b64encode }}"
+        headers.X-Token = "{{ cookies['stays'] | urldecode }}"
+        "#,
+    );
+    let scenario = scenario.unwrap();
+    let copy = scenario.to_redacted_toml();
+    assert!(copy.contains("Basic {{ env.VEIL_SECRET_AUTHORIZATION | b64encode }}"), "{copy}");
+    assert!(copy.contains("cookies['stays']"), "{copy}");
+    assert_eq!(scenario.secret_variables()["VEIL_SECRET_AUTHORIZATION"], "admin:hush");
+    assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
+}
+
+#[test]
 fn nested_multipart_xml_and_marked_fields_are_moved_and_nothing_else() {
     for body in [
         "user[name]=anna&user[password]=hush",

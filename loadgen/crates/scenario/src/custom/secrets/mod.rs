@@ -6,7 +6,7 @@ mod compose;
 mod embedded;
 mod outline;
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use toml::{Table, Value};
 
@@ -238,7 +238,13 @@ impl Redactor {
                 };
                 for (name, range) in found.into_iter().rev() {
                     match Template::unescape(&source[range.clone()]) {
-                        None => self.sensitive.extend([&source[range], " "]),
+                        None => {
+                            self.sensitive.extend([&source[range.clone()], " "]);
+                            for quoted in constants(&source, range).filter(|_| literals) {
+                                let secret = source[quoted.start + 1..quoted.end - 1].to_owned();
+                                text.replace_range(quoted, &self.take(name, secret));
+                            }
+                        }
                         Some(secret) if literals => {
                             // A part of a text is already encoded for its place.
                             let filter = if is_whole { "" } else { " | safe" };
@@ -280,6 +286,18 @@ impl Redactor {
         };
         *value = format!("{{{{ {} }}}}", self.take(name, secret)).into();
     }
+}
+
+/// The strings in a part of a template that are only filtered, as in `{{ 'user:pw' | b64encode }}`. With their quotes, the last first.
+fn constants(template: &str, part: Range<usize>) -> impl Iterator<Item = Range<usize>> {
+    template[part.clone()].rmatch_indices("{{").filter_map(move |(at, _)| {
+        let expression = template[part.start + at + 2..part.end].trim_start();
+        let quote = expression.chars().next().filter(|first| ['\'', '"'].contains(first))?;
+        let (string, rest) = expression[1..].split_once(quote)?;
+        let is_plain = string.len() >= MIN_SEARCHED && !string.contains('\\') && !string.contains("{{");
+        (is_plain && rest.trim_start().starts_with(['|', '}']))
+            .then_some(part.end - expression.len()..part.end - rest.len())
+    })
 }
 
 /// Whether a value of `[vars]` is a template, which it only is if it uses an environment variable.
