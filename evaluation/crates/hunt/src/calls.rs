@@ -126,11 +126,13 @@ impl CallCoverage {
         let broken = self.0.values().filter(|counts| !counts.is_empty()).count();
         let faults = counted(self.0.values().flat_map(BTreeMap::values).sum(), "fault");
         let all = counted(self.0.len() as u64, "call point");
-        let is_unnamed = |point: &CallPoint| name::UNNAMED.contains(&&*point.call.name);
-        let note = if self.0.keys().any(is_unnamed) {
-            "; the calls of a link in TLS or another protocol count as one"
-        } else {
-            ""
+        let unnamed =
+            self.0.keys().map(|point| &point.call).filter(|call| name::UNNAMED.contains(&&*call.name));
+        let links =
+            BTreeSet::from_iter(unnamed.map(|call| format!("from {} to {}", call.caller, call.callee)));
+        let note = match Vec::from_iter(links).join(", ") {
+            links if links.is_empty() => links,
+            links => format!("; calls in TLS or an unknown protocol cannot be told apart: {links}"),
         };
         (!self.0.is_empty()).then(|| format!("{broken} of {all} were broken, by {faults}{note}"))
     }

@@ -2,6 +2,7 @@
 
 use std::{
     cell::RefCell,
+    io::IsTerminal,
     time::{Duration, Instant},
 };
 
@@ -124,11 +125,13 @@ impl Hunt<'_> {
         let (trials, found) =
             (counted(summary.trials, "trial"), counted(summary.findings.all.len() as u64, "finding"));
         let (limit, (activity, since)) = (self.args.time_limit, &self.activity);
+        // A spinner has one line, and a log has room for the whole call.
+        let width = if std::io::stderr().is_terminal() { 60 } else { 400 };
         self.progress.show(format!(
             "{} of {} s: {trials}, {found}; {} ({} s)",
             (limit - self.search.left()).as_secs(),
             limit.as_secs(),
-            escape::short_line(activity, 60),
+            escape::short_line(activity, width),
             since.elapsed().as_secs()
         ));
     }

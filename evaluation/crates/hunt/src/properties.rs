@@ -28,10 +28,11 @@ impl Totals {
         self.0.values().filter(move |one| one.status() == status)
     }
 
-    /// Whether a check, an assertion or a command has examined what the system answers or stores.
-    pub(crate) fn examine_data(&self) -> bool {
+    /// The sources of the rules that could have failed and did not, apart from those for single answers.
+    pub(crate) fn examined_by(&self) -> impl Iterator<Item = Source> {
         let can_fail = |one: &&Property| !matches!(one.kind, Modality::Sometimes | Modality::Reachable);
-        self.0.values().filter(can_fail).any(|one| one.source != Source::Response && one.passes > 0)
+        let passed = self.0.values().filter(can_fail).filter(|one| one.passes > 0);
+        passed.map(|one| one.source).filter(|source| *source != Source::Response)
     }
 
     /// An operation with a rule for its answers, if none of them ever got one.

@@ -44,6 +44,7 @@ impl Search {
         let Request { base, settings, has_dropped_checks } = request;
         let mut summary = Summary::default();
         (summary.seed, summary.has_dropped_checks) = (base.seed, has_dropped_checks);
+        summary.checks_history = base.checks_history();
         summary.findings = Findings::new(settings.hunt.accept.clone());
         summary.shard = (settings.shard.count > 1).then(|| settings.shard.to_string());
         let known = Knowledge {
@@ -75,8 +76,13 @@ impl Search {
         let mut add = |what: &str, why: &str| _ = not_tried.insert(what.to_owned(), why.to_owned());
         for kind in &kinds {
             match kind.capability() {
-                Capability::Calls => add(kind.name(), "no suitable call was seen, or the time was too short"),
-                _ => add(kind.name(), "in no decided run; raise --time-limit"),
+                Capability::Calls => {
+                    add(kind.name(), "no call between members allows it, or its turn did not come in time")
+                }
+                _ => add(
+                    kind.name(),
+                    "its turn did not come in time, or its runs were undecided; raise --time-limit",
+                ),
             }
         }
         let cluster = &known.base.cluster;

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, fmt, path::PathBuf};
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
-use loadgen_record::{properties::Status, quantity::counted};
+use loadgen_record::{
+    properties::{Source, Status},
+    quantity::counted,
+};
 use loadgen_scenario::Fault;
 use serde::Serialize;
 
@@ -65,6 +68,9 @@ pub(crate) struct Summary {
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
+    /// Whether the workload has a checker.
+    #[serde(skip)]
+    pub(crate) checks_history: bool,
 }
 
 impl Summary {
@@ -122,7 +128,9 @@ impl Summary {
             _ if self.interrupted.is_some() => self.interrupted.clone(),
             _ if let Some(doubt) = self.doubts.first_open() => Some(doubt.text.clone()),
             0 => Some("no run ended in time; raise --time-limit".to_owned()),
-            _ if self.has_dropped_checks && !self.properties.examine_data() => Some(ONLY_LIMITS.to_owned()),
+            _ if self.has_dropped_checks && self.properties.examined_by().next().is_none() => {
+                Some(ONLY_LIMITS.to_owned())
+            }
             _ if self.faults.is_empty() => Some("no fault took effect in a decided run".to_owned()),
             runs if 2 * self.undecided > runs => {
                 Some(format!("{} of {runs} runs were undecided", self.undecided))
@@ -168,6 +176,14 @@ impl Summary {
             rows.push(("aged", format!("up to {} in one run", counted(self.aged_operations, "operation"))));
         }
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
+        let has_rule = self.properties.examined_by().any(|source| source != Source::Log);
+        let data = match (self.checks_history, has_rule) {
+            (true, true) => "checked by the workload and by your rules",
+            (true, false) => "checked by the workload",
+            (false, true) => "checked by your rules",
+            (false, false) => "not checked beyond single answers; add a [check] to find lost or wrong data",
+        };
+        rows.extend((self.verdict().0 == Verdict::Pass).then(|| ("data", data.to_owned())));
         let [passed, unreached] =
             [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
         if passed + unreached > 0 {
@@ -236,6 +252,9 @@ impl fmt::Display for Summary {
                 count if count > *shrunk_from => {
                     row("smallest", &format!("{count} faults, which repeat its trial"))?;
                 }
+                count @ 2.. if count == *shrunk_from => {
+                    row("smallest", &format!("{count} faults, not shrunk"))?
+                }
                 count => row("smallest", &format!("{count} of {}", counted(*shrunk_from as u64, "fault")))?,
             }
             faults.iter().take(FAULTS).try_for_each(|fault| row("", fault))?;
@@ -261,6 +280,12 @@ impl fmt::Display for Summary {
         for (index, [service, request, answer]) in answers.iter().enumerate() {
             let text = format!("{service:0$}  {request:1$}  {answer}", width(0), width(1));
             row(if index == 0 { "while away" } else { "" }, &text)?;
+        }
+        if !answers.is_empty() {
+            row(
+                "",
+                "look for answers that would mislead a user, such as 401 or 404; only a rule fails them",
+            )?;
         }
         self.remarks().iter().try_for_each(|(label, text)| row(label, text))?;
         self.page.iter().try_for_each(|page| row("page", &page.display().to_string()))

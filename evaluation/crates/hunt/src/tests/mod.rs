@@ -270,6 +270,14 @@ fn nodes_are_isolated_if_a_run_without_faults_shows_that_it_works() {
 }
 
 #[test]
+fn a_pass_says_whether_data_was_checked() {
+    for (tables, expected) in [(STORE, "checked by the workload"), (APPLICATION, "not checked")] {
+        let text = play(tables, "", correct).1.to_string();
+        assert!(text.contains(&format!("\ndata        {expected}")), "{text}");
+    }
+}
+
+#[test]
 fn a_pass_needs_half_of_the_runs_and_of_the_types_and_every_member() {
     let reason = |(_, summary): (_, Summary)| summary.verdict().1.unwrap();
     let gives_up = |run: &Scenario, outcome: &mut Outcome| {
