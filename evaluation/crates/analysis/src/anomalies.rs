@@ -48,14 +48,7 @@ impl Episode<'_> {
 
     /// `12 writes that n1 acknowledged from 2.1 to 3.0 s, during the partition of n1 at 2.0 s`.
     pub fn describe(&self, run: &RunDirectory) -> String {
-        let label = |name| {
-            run.evidence
-                .labels
-                .iter()
-                .find(|(id, _)| loadgen_record::process_name(**id) == name)
-                .map_or(name, |(_, label)| label.as_str())
-        };
-        let nodes = Vec::from_iter(self.nodes().into_iter().map(label)).join(", ");
+        let nodes = Vec::from_iter(self.nodes().into_iter().map(|name| node_label(run, name))).join(", ");
         let count = self.anomalies.len() as u64;
         let what = if self.anomalies[0].is_loss() {
             format!("{} that {nodes} acknowledged", counted(count, "write"))
@@ -67,6 +60,14 @@ impl Episode<'_> {
         let comma = if self.fault.is_some() { ", " } else { "" };
         format!("{what} {when}{comma}{}", self.context())
     }
+}
+
+/// What sentences call the node with this name.
+pub(crate) fn node_label<'a>(run: &'a RunDirectory, name: &'a str) -> &'a str {
+    let mut labels = run.evidence.labels.iter();
+    labels
+        .find(|(id, _)| loadgen_record::process_name(**id) == name)
+        .map_or(name, |(_, label)| label.as_str())
 }
 
 /// The fault that was active, preferably at the same node. Otherwise the next one for a write that was lost later, or

@@ -12,7 +12,7 @@ use loadgen_scenario::HistoryCheck;
 
 use super::{Finding, Kind, Member, Rule, Variant, finding::HEADLINE_WIDTH};
 use crate::{
-    anomalies::{Episode, episodes},
+    anomalies::{Episode, episodes, node_label},
     failover::Failover,
 };
 
@@ -84,7 +84,8 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
     answers.sort_by(|a, b| a.0.total_cmp(&b.0));
     let Some(&(at_s, node, first, episode)) = answers.first() else { return };
     let nodes = BTreeSet::from_iter(answers.iter().map(|answer| answer.1));
-    let others = Vec::from_iter(nodes.iter().copied().filter(|other| *other != node)).join(", ");
+    let label = |name: &str| node_label(run, name).to_owned();
+    let others = Vec::from_iter(nodes.iter().copied().filter(|other| *other != node).map(label)).join(", ");
     let fails_over = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.fails_over);
     let who = if fails_over {
         format!("a client saw the first at {at_s:.1} s")
@@ -94,9 +95,9 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
         let then = if others.is_empty() { "" } else { ", then " };
         // Either this answer is wrong, or the acknowledgement was.
         let what = if first.is_loss() { "lacked a write" } else { "answered wrongly" };
-        format!("{node} {what} at {at_s:.1} s{then}{others}")
+        format!("{} {what} at {at_s:.1} s{then}{others}", label(node))
     } else {
-        let involved = BTreeSet::from_iter(first.answers().into_iter().map(|answer| answer.0));
+        let involved = BTreeSet::from_iter(first.answers().into_iter().map(|answer| label(answer.0)));
         format!("answers of {} conflict at {at_s:.1} s", Vec::from_iter(involved).join(", "))
     };
     let name = if first.noun().contains(&first.kind())
@@ -115,7 +116,7 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
                 .nodes()
                 .first()
                 .filter(|_| episode.nodes().len() == 1 && !fails_over)
-                .map(|node| format!(" by {node}"));
+                .map(|node| format!(" by {}", label(node)));
             Some(format!("{title}; acknowledged{} at {:.1} s", by.unwrap_or_default(), first.at_s))
         }
         fault => fault.map(|_| format!("{title}, {}", episode.context())),
