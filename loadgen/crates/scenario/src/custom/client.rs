@@ -329,7 +329,15 @@ fn requests(
     if ModelSpec::of(model).is_checked() {
         // Any other request is a misspelt operation.
         names.retain(|name| !requests[name].save.is_empty());
-        table.section(&[functions(), names].concat())?;
+        table.section(&[functions(), names].concat()).map_err(|error| {
+            let own = Vec::from_iter(ModelSpec::of(model).functions.iter().map(|function| function.name));
+            let expected = format!(
+                "{}, setup, status or a request with `save`, because the workload {} sends no others",
+                own.join(", "),
+                model.name()
+            );
+            Invalid { expected, ..error }
+        })?;
         return Ok((requests, false));
     }
     let is_standard =

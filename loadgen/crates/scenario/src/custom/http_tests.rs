@@ -90,6 +90,7 @@ fn mistakes_in_requests_are_named() {
         ("client.http.a = { request = 'GET /', save.env = 'body' }", "there already is a placeholder env"),
         ("client.http.read.request = 'GET /'", "workload: missing"),
         ("workload.name = 'set'\nclient.http.reed.request = 'GET /'", "perhaps read was meant"),
+        ("workload.name = 'set'\nclient.http.feeds.request = 'GET /'", "the workload set sends no others"),
     ] {
         let error = parse(tables).unwrap_err();
         assert!(error.contains(why), "{error}");

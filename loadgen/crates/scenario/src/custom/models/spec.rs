@@ -10,7 +10,7 @@ use crate::{OperationKind, custom::Answer};
 #[derive(Debug, Clone, Copy)]
 pub struct ModelSpec {
     pub(super) name: &'static str,
-    pub(super) functions: &'static [Function],
+    pub(crate) functions: &'static [Function],
     /// See [`Model::probe`].
     pub(super) probe: Option<OperationKind>,
     /// The keys of `[workload]` that it takes.
