@@ -26,6 +26,8 @@ pub struct ComposeOptions {
     pub external: External,
     /// The ports at which the scenario's client may connect to this machine.
     pub local_ports: Vec<u16>,
+    /// Whether the scenario runs programs of its own, whose addresses are unknown.
+    pub has_programs: bool,
     /// How long each command of Compose, and each copy, may take.
     pub timeout: Duration,
     /// Whether the copy can reach other hosts.

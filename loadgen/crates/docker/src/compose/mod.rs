@@ -104,6 +104,7 @@ impl Project {
                 exists: Path::exists,
                 is_free,
                 local_ports: &options.local_ports,
+                has_programs: options.has_programs,
                 taken: &taken_subnets(engine).await?,
                 offset: std::process::id().to_le_bytes()[0],
             };

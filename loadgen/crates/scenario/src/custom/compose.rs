@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
-use super::{Custom, TemplateError};
+use super::{Custom, Driving, TemplateError};
 
 pub(super) const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
@@ -59,6 +59,9 @@ impl Custom {
             services: services.to_vec(),
             env: self.preparation()?.1,
             local_ports: self.local_ports(),
+            has_programs: !matches!(self.client.driving, Driving::Http(_))
+                || self.commands.is_some()
+                || !self.checks.is_empty(),
             external: read.map_or(External::Shared, |read| read.external),
             timeout: read.map_or(TIMEOUT, |read| read.timeout),
             egress: self.egress(),

@@ -466,6 +466,7 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
         services,
         env: BTreeMap::new(),
         local_ports: Vec::new(),
+        has_programs: false,
         external: keys.external()?,
         timeout: keys.compose_timeout()?,
         egress: match keys.egress()? {

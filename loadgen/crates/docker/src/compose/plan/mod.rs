@@ -54,6 +54,8 @@ pub(super) struct Inputs<'a> {
     pub(super) is_free: fn(u16, bool) -> bool,
     /// The ports at which the scenario's client may connect to this machine.
     pub(super) local_ports: &'a [u16],
+    /// Whether the scenario runs programs of its own, whose addresses are unknown.
+    pub(super) has_programs: bool,
     /// The subnets that are in use.
     pub(super) taken: &'a [IpNet],
     /// Where the search for free subnets starts, so that simultaneous runs rarely collide.

@@ -56,7 +56,7 @@ pub(super) fn isolate(
             }
         }
     }
-    if !dropped.is_empty() {
+    if inputs.has_programs && !dropped.is_empty() {
         warnings.insert(format!(
             "the run does not publish ports ({}); clients must connect to a node's `host`, since localhost would be \
              your own stack",

@@ -20,6 +20,7 @@ fn plan_for(yaml: &str, nodes: &[&str], external: External, egress: Egress) -> R
         exists: |path| !path.ends_with("missing"),
         is_free: |port, _| port > 1000,
         local_ports: &[443, 8080],
+        has_programs: true,
         taken: &["172.28.0.0/16".parse().unwrap(), "fd00:1::/64".parse().unwrap()],
         offset: 0,
     };

@@ -69,6 +69,7 @@ fn survey(file: &Path) -> anyhow::Result<Vec<ServiceOutline>> {
         env: BTreeMap::new(),
         external: External::Copy,
         local_ports: Vec::new(),
+        has_programs: false,
         timeout: Duration::from_secs(120),
         egress: Egress::Denied,
         resolved: Arc::default(),
