@@ -62,7 +62,9 @@ impl FaultArgs {
                     Some(why)
                 }
                 Some(why) if is_asked => return Err(HuntError::CannotInject(name, why.to_owned())),
-                Some(_) if cluster.nodes < kind.properties().least_nodes => Some("there are too few nodes"),
+                Some(_) if cluster.nodes < kind.properties().least_nodes && !cluster.is_running() => {
+                    Some("there are too few nodes")
+                }
                 Some(why) => Some(why),
                 None if self.one_node
                     && kind.own_targets(cluster.nodes).is_some_and(|own| own.len() != 1) =>

@@ -75,15 +75,11 @@ impl Search {
         let (kinds, mut not_tried) = self.faults.choose(&known.inventory, knows_members)?;
         let mut add = |what: &str, why: &str| _ = not_tried.insert(what.to_owned(), why.to_owned());
         for kind in &kinds {
-            match kind.capability() {
-                Capability::Calls => {
-                    add(kind.name(), "no call between members allows it, or its turn did not come in time")
-                }
-                _ => add(
-                    kind.name(),
-                    "its turn did not come in time, or its runs were undecided; raise --time-limit",
-                ),
-            }
+            let why = match kind.capability() {
+                Capability::Calls => "no call between members allows it, or its turn did not come in time",
+                _ => "its turn did not come in time, or its runs were undecided; raise --time-limit",
+            };
+            add(kind.name(), why);
         }
         let cluster = &known.base.cluster;
         if known.is_store() && !cluster.names_leader() && cluster.nodes > 1 {

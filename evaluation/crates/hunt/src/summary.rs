@@ -178,9 +178,8 @@ impl Summary {
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
         let has_rule = self.properties.examined_by().any(|source| source != Source::Log);
         let data = match (self.checks_history, has_rule) {
-            (true, true) => "checked by the workload and by your rules",
-            (true, false) => "checked by the workload",
-            (false, true) => "checked by your rules",
+            (true, _) => "checked by the workload",
+            (false, true) => "checked only as far as your rules and test commands look at it",
             (false, false) => "not checked beyond single answers; add a [check] to find lost or wrong data",
         };
         rows.extend((self.verdict().0 == Verdict::Pass).then(|| ("data", data.to_owned())));
@@ -253,7 +252,7 @@ impl fmt::Display for Summary {
                     row("smallest", &format!("{count} faults, which repeat its trial"))?;
                 }
                 count @ 2.. if count == *shrunk_from => {
-                    row("smallest", &format!("{count} faults, not shrunk"))?
+                    row("smallest", &format!("{count} faults; none was removed"))?;
                 }
                 count => row("smallest", &format!("{count} of {}", counted(*shrunk_from as u64, "fault")))?,
             }
