@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
-use super::{Custom, Driving, TemplateError};
+use super::{Custom, Driving, TemplateError, node::Probe};
 
 pub(super) const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
@@ -28,6 +28,15 @@ impl Custom {
             text.extend(section("node").and_then(|node| node.get("ports")).map(ToString::to_string));
         }
         text.split(|c: char| !c.is_ascii_alphanumeric()).filter_map(|word| word.parse().ok()).collect()
+    }
+
+    /// Whether it has commands that may connect to the project from this machine.
+    fn has_programs(&self) -> bool {
+        !matches!(self.client.driving, Driving::Http(_))
+            || self.commands.is_some()
+            || self.checks.iter().any(|check| check.service.is_none())
+            || !self.node.actions.is_empty()
+            || matches!(self.node.ready, Probe::Command(_))
     }
 
     /// Whether the services of its Compose project can reach other hosts.
@@ -59,13 +68,31 @@ impl Custom {
             services: services.to_vec(),
             env: self.preparation()?.1,
             local_ports: self.local_ports(),
-            has_programs: !matches!(self.client.driving, Driving::Http(_))
-                || self.commands.is_some()
-                || !self.checks.is_empty(),
+            has_programs: self.has_programs(),
             external: read.map_or(External::Shared, |read| read.external),
             timeout: read.map_or(TIMEOUT, |read| read.timeout),
             egress: self.egress(),
             resolved: Arc::default(),
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_commands_on_this_machine_can_miss_a_published_port() {
+        for (key, expected) in [
+            ("", false),
+            ("check.a = { service = 'db', command = ['c'] }", false),
+            ("check.a.command = ['c']", true),
+            ("node.ready.command = ['c']", true),
+        ] {
+            let text = format!(
+                "version = 1\nnode.compose = 'c.yaml'\nnode.services = ['app']\nnode.ports.client = 80\n\
+                 client.http.home.request = 'GET /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{key}"
+            );
+            let custom = crate::Scenario::parse(&text, "a.toml").unwrap().cluster.custom.unwrap();
+            assert_eq!(custom.compose().unwrap().unwrap().has_programs, expected, "{key}");
+        }
     }
 }
