@@ -1,15 +1,13 @@
 //! The Compose project of a scenario.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
-use super::{Custom, Driving, TemplateError, node::Probe};
-
-pub(super) const EXTERNAL: [(&str, External); 3] =
-    [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
-/// Builds and pulls can be slow.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(30 * 60);
+use super::{
+    Custom, Driving, TemplateError,
+    node::{COMPOSE_TIMEOUT, Probe},
+};
 
 impl Custom {
     /// The numbers in the description of a client that names this machine. Host and port may be separate arguments.
@@ -70,7 +68,7 @@ impl Custom {
             local_ports: self.local_ports(),
             has_programs: self.has_programs(),
             external: read.map_or(External::Shared, |read| read.external),
-            timeout: read.map_or(TIMEOUT, |read| read.timeout),
+            timeout: read.map_or(COMPOSE_TIMEOUT, |read| read.timeout),
             egress: self.egress(),
             resolved: Arc::default(),
         }))

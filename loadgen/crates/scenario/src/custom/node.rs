@@ -16,7 +16,6 @@ use toml::Table;
 use super::{
     ActionCommand, Template,
     actions::{self, ReplaceKeys},
-    compose,
     request::port,
     running::NAMES,
     template::{command, commands},
@@ -25,6 +24,11 @@ use crate::{
     document::{Invalid, Item, Section},
     keys::{self, Key, Scope, format::*, table},
 };
+
+const EXTERNAL: [(&str, External); 3] =
+    [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
+/// Builds and pulls can be slow.
+pub(super) const COMPOSE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 table! {
     NodeKeys "node" "`[node]`" {
@@ -49,11 +53,11 @@ table! {
         targets: Option<Vec<String>> = list(text()).read(targets).optional()
             .by_default("all for a hunt, the nodes for chaos").only_for(Scope::Compose);
         /// what the run gets for Compose's writable bind mounts and external resources
-        external: External = named(compose::EXTERNAL).or("shared").only_for(Scope::Compose);
+        external: External = named(EXTERNAL).or("shared").only_for(Scope::Compose);
         /// whether Compose's services can [reach other hosts](../testing/compose.md#outbound-traffic)
         egress: Option<bool> = flag().optional().by_default("true, with a warning").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
-        compose_timeout: Duration = positive_duration().or(compose::TIMEOUT).only_for(Scope::Compose);
+        compose_timeout: Duration = positive_duration().or(COMPOSE_TIMEOUT).only_for(Scope::Compose);
         /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
         network: bool = named([("shared", false), ("isolated", true)]).or("shared");
         /// record the [calls between members](../testing/calls.md), even if no fault names one; `try` and hunts turn it on
