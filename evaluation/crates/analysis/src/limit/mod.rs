@@ -3,6 +3,7 @@
 mod answered;
 mod faults;
 mod implied;
+mod starved;
 mod windows;
 
 use std::cell::OnceCell;
@@ -99,6 +100,7 @@ fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<Limit
     let mut reports = measure_all(run, failovers);
     flows::excuse_lack_of_users(&mut reports, run.flows.rows(), &run.scenario);
     flows::excuse_unread(&mut reports, &run.traffic, &run.scenario);
+    starved::excuse(&mut reports, run, failovers);
     // The requests that a mistake in the scenario has failed say nothing about the service.
     let is_defect = |cause| matches!(cause, Cause::GeneratorFailed | Cause::ClientFailed);
     let has_own_requests = run.scenario.operation_names().own().len() > 0;

@@ -85,7 +85,7 @@ impl Exclusions {
 }
 
 /// Delays cause neither too many successes nor too few failures, although leaving out operations may satisfy such a limit.
-fn delays_can_break(limit: &Limit, value: Option<f64>) -> bool {
+pub fn delays_can_break(limit: &Limit, value: Option<f64>) -> bool {
     let more_is_better = matches!(limit.metric, Metric::Count(OutcomeKind::Ok) | Metric::OkRatio);
     match limit.comparison {
         Comparison::Less | Comparison::AtMost => !more_is_better,

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 pub use self::{
-    exclusions::{Exclusions, MAX_STALLED_SHARE},
+    exclusions::{Exclusions, MAX_STALLED_SHARE, delays_can_break},
     judged::Judged,
     measured::{Measured, Range, decide},
     own_load::own_load,

@@ -3,6 +3,7 @@ mod implied;
 mod kinds;
 mod late_generator;
 mod stalls;
+mod starved;
 
 use evaluation_run::{
     History,

@@ -1,0 +1,89 @@
+//! Recognises nodes that could not keep up with the load because other programs took the CPUs.
+//!
+//! Such nodes are busy, and answer slowly. Nodes that are stuck answer nothing, and those that wait for something are idle.
+
+use std::ops::Range;
+
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::{
+    MachineMetric,
+    limit::{CONTENDED_PERCENT, LimitReport, delays_can_break},
+};
+use loadgen_scenario::{Driver, OutcomeKind, custom::Source};
+
+use crate::failover::{DECIDING_S, Failover};
+
+/// Nodes that together use less are not limited by the CPU, percent of one core.
+const BUSY_PERCENT: f64 = 25.0;
+/// The kernel and the Docker engine alone use less, percent of all CPUs.
+const OTHERS_PERCENT: f64 = 25.0;
+/// A request is slow if it takes this share of its timeout.
+const SLOW_SHARE: f64 = 0.1;
+/// Nodes that answer a smaller share of the requests may be stuck.
+const MIN_OK_RATIO: f64 = 0.05;
+
+/// If the nodes were starved before any fault, leaves the broken limits undecided that overload can break.
+pub(super) fn excuse(reports: &mut [LimitReport], run: &RunDirectory, failovers: &[Failover]) {
+    if run.has_earlier_rules || !measures_the_whole_system(run) {
+        return;
+    }
+    let Some(percent) = overload(run, failovers).and_then(|span_s| taken_by_others(run, span_s)) else {
+        return;
+    };
+    // The written limits come first.
+    let mut written = run.scenario.pass.limits.iter();
+    for report in reports {
+        let depends_on_load = written
+            .next()
+            .is_none_or(|limit| limit.resource().is_none() && delays_can_break(limit, report.value));
+        if depends_on_load && !report.holds && !report.undecided {
+            report.undecided = true;
+            report.shown.push_str(&format!(", but other programs used {percent:.0} % of the CPUs"));
+        }
+    }
+}
+
+/// Nodes that were already running, and the other services of a Compose project, look like other programs.
+fn measures_the_whole_system(run: &RunDirectory) -> bool {
+    let source = run.scenario.cluster.custom.as_ref().map(|custom| &custom.node.source);
+    [Driver::Process.name(), Driver::Docker.name()].contains(&run.manifest.driver.as_str())
+        && !matches!(source, Some(Source::Compose { .. }))
+}
+
+/// The time from the first failed request to the first fault, if the system was slow then, and did not end up stuck.
+fn overload(run: &RunDirectory, failovers: &[Failover]) -> Option<Range<f64>> {
+    let is_ok = |request: &Operation| request.outcome == OutcomeKind::Ok;
+    let to_s = failovers.iter().map(|fault| fault.asked_s).fold(run.end_s(), f64::min);
+    let from_s = run.rows().due_between(0.0, to_s).iter().find(|request| !is_ok(request))?.due_s();
+    let requests = run.rows().due_between(from_s, to_s);
+    let slow_ns = run.scenario.load.timeout.mul_f64(SLOW_SHARE).as_nanos() as u64;
+    let ok = requests.iter().filter(is_ok).count();
+    let slow =
+        requests.iter().filter(|request| is_ok(request) && request.latency_ns() >= Some(slow_ns)).count();
+    let is_slow = 2 * slow > ok && ok as f64 >= MIN_OK_RATIO * requests.iter().count() as f64;
+    let still_answers =
+        run.rows().due_between(run.end_s() - DECIDING_S, run.end_s()).iter().any(|one| is_ok(&one));
+    (to_s - from_s >= DECIDING_S && is_slow && still_answers).then_some(from_s..to_s)
+}
+
+/// How much of the CPUs other programs used in some time, if busy nodes had to compete with them, percent.
+fn taken_by_others(run: &RunDirectory, span_s: Range<f64>) -> Option<f64> {
+    let machine = |metric| {
+        let samples = run.machine.iter().filter(|one| one.metric == metric && span_s.contains(&one.from_s));
+        mean(samples.map(|one| one.value))
+    };
+    let samples = run.nodes.iter().filter(|one| span_s.contains(&one.at_s));
+    let nodes = mean(samples.map(|one| one.cpu_percent.into()))? * f64::from(run.scenario.cluster.nodes);
+    let mut others = machine(MachineMetric::OtherCpuPercent)?;
+    // Containers are no child processes of the run.
+    if run.manifest.driver == Driver::Docker.name() {
+        others -= nodes / run.manifest.machine.cores.max(1) as f64;
+    }
+    let is_contended = machine(MachineMetric::CpuPressurePercent)? >= CONTENDED_PERCENT;
+    (is_contended && nodes >= BUSY_PERCENT && others >= OTHERS_PERCENT).then_some(others)
+}
+
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (sum, count) = values.fold((0.0, 0.0), |(sum, count), value| (sum + value, count + 1.0));
+    (count > 0.0).then(|| sum / count)
+}
