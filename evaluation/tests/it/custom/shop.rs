@@ -80,8 +80,11 @@ fn each_way_to_break_a_call_shows_its_bug() {
         ),
         ("check-then-insert", "duplicate_request@0s+2s,together=true".to_owned(), "stock"),
     ] {
+        // In every fifth turn, the worker's jobs come from the outbox. Redis still has those, so a stop loses none.
+        let trials = if bug == "ack-on-shutdown" { 10 } else { 1 };
         let (bug, fault) = (format!("--set=vars.bug={bug}"), format!("--fault={fault},after=steady"));
-        project.run(&["--no-faults", &bug, &fault]).exits(1).has_property(check, "fail");
+        let options = [vec!["--no-faults", bug.as_str()], vec![fault.as_str(); trials]].concat();
+        project.run(&options).exits(1).has_property(check, "fail");
     }
 }
 
