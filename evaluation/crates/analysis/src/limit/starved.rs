@@ -11,7 +11,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{Driver, OutcomeKind, custom::Source};
 
-use crate::failover::{DECIDING_S, Failover};
+use crate::failover::DECIDING_S;
 
 /// Nodes that together use less are not limited by the CPU, percent of one core.
 const BUSY_PERCENT: f64 = 25.0;
@@ -22,14 +22,19 @@ const SLOW_SHARE: f64 = 0.1;
 /// Nodes that answer a smaller share of the requests may be stuck.
 const MIN_OK_RATIO: f64 = 0.05;
 
-/// If the nodes were starved before any fault, leaves the broken limits undecided that overload can break.
-pub(super) fn excuse(reports: &mut [LimitReport], run: &RunDirectory, failovers: &[Failover]) {
-    if run.has_earlier_rules || !measures_the_whole_system(run) {
-        return;
+/// If the nodes of a run were starved, how much of the CPUs other programs used, percent.
+///
+/// In a run with faults, what a fault did could not be told from the overload, and would be excused with it.
+pub fn starvation(run: &RunDirectory) -> Option<f64> {
+    if run.has_earlier_rules || !run.scenario.faults.is_empty() || !measures_the_whole_system(run) {
+        return None;
     }
-    let Some(percent) = overload(run, failovers).and_then(|span_s| taken_by_others(run, span_s)) else {
-        return;
-    };
+    taken_by_others(run, overload(run)?)
+}
+
+/// If the nodes were starved, leaves the broken limits undecided that overload can break.
+pub(super) fn excuse(reports: &mut [LimitReport], run: &RunDirectory) {
+    let Some(percent) = starvation(run) else { return };
     // The written limits come first.
     let mut written = run.scenario.pass.limits.iter();
     for report in reports {
@@ -50,10 +55,10 @@ fn measures_the_whole_system(run: &RunDirectory) -> bool {
         && !matches!(source, Some(Source::Compose { .. }))
 }
 
-/// The time from the first failed request to the first fault, if the system was slow then, and did not end up stuck.
-fn overload(run: &RunDirectory, failovers: &[Failover]) -> Option<Range<f64>> {
+/// The time from the first failed request to the end of the load, if the system was slow then, and did not end up stuck.
+fn overload(run: &RunDirectory) -> Option<Range<f64>> {
     let is_ok = |request: &Operation| request.outcome == OutcomeKind::Ok;
-    let to_s = failovers.iter().map(|fault| fault.asked_s).fold(run.end_s(), f64::min);
+    let to_s = run.end_s();
     let from_s = run.rows().due_between(0.0, to_s).iter().find(|request| !is_ok(request))?.due_s();
     let requests = run.rows().due_between(from_s, to_s);
     let slow_ns = run.scenario.load.timeout.mul_f64(SLOW_SHARE).as_nanos() as u64;
@@ -61,8 +66,7 @@ fn overload(run: &RunDirectory, failovers: &[Failover]) -> Option<Range<f64>> {
     let slow =
         requests.iter().filter(|request| is_ok(request) && request.latency_ns() >= Some(slow_ns)).count();
     let is_slow = 2 * slow > ok && ok as f64 >= MIN_OK_RATIO * requests.iter().count() as f64;
-    let still_answers =
-        run.rows().due_between(run.end_s() - DECIDING_S, run.end_s()).iter().any(|one| is_ok(&one));
+    let still_answers = run.rows().due_between(to_s - DECIDING_S, to_s).iter().any(|one| is_ok(&one));
     (to_s - from_s >= DECIDING_S && is_slow && still_answers).then_some(from_s..to_s)
 }
 

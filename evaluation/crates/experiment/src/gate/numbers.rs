@@ -8,6 +8,7 @@ use std::{
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
     findings::{Kind, Rule},
+    limit::starvation,
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::statistics::LatencyRecorder;
@@ -77,7 +78,7 @@ impl Numbers {
             // The first leader was there before the load.
             elections: (terms.len() + without_term).saturating_sub(1) as u64,
             violations: violations(run, assessment),
-            blind: blind(assessment),
+            blind: blind(run, assessment),
             limits: limits(assessment),
             interrupted: run.manifest.interrupted.clone(),
             caveat: assessment.caveat,
@@ -104,7 +105,7 @@ fn violations(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
 }
 
 /// What the run could not show. A load generator that was late has measured itself.
-fn blind(assessment: &Assessment) -> BTreeSet<String> {
+fn blind(run: &RunDirectory, assessment: &Assessment) -> BTreeSet<String> {
     let is_late = assessment.finding(Kind::GeneratorLate).is_some();
     let reasons = assessment.findings.iter().filter_map(|finding| match (finding.kind, &finding.rule) {
         (Kind::GeneratorLate, _) => Some("the load generator was late".to_owned()),
@@ -119,7 +120,8 @@ fn blind(assessment: &Assessment) -> BTreeSet<String> {
         }
         _ => None,
     });
-    reasons.collect()
+    let is_starved = assessment.limits.iter().any(|limit| limit.undecided) && starvation(run).is_some();
+    reasons.chain(is_starved.then(|| "other programs starved the nodes of CPU time".to_owned())).collect()
 }
 
 /// Which limits were broken.

@@ -41,12 +41,11 @@ fn starved_nodes_make_a_run_inconclusive() {
     let judgement = assess(&starved()).judgement;
     assert_eq!(judgement.verdict, Verdict::Inconclusive);
     assert!(judgement.reasons[0].ends_with("other programs used 40 % of the CPUs"), "{judgement:?}");
-    assert!(is_excused(&overloaded(plan_with_fault(&[]), 5.0, 3, 0.5)));
 }
 
 #[test]
 fn failures_that_do_not_look_like_overload_are_not_excused() {
-    assert!(!is_excused(&overloaded(plan_with_fault(&[]), 11.0, 3, 0.5)), "a fault began it");
+    assert!(!is_excused(&overloaded(plan_with_fault(&[]), 5.0, 3, 0.5)), "it has a fault");
     assert!(!is_excused(&overloaded(plan(&[]), 5.0, 3, 0.01)), "its answers are prompt");
     assert!(!is_excused(&overloaded(plan(&[]), 5.0, 100, 0.5)), "it is nearly stuck");
     assert!(!is_excused(&overloaded(plan(&[]), 18.0, 3, 0.5)), "it was too short to tell");
