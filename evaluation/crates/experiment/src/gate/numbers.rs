@@ -46,8 +46,7 @@ pub struct Numbers {
     /// Checks that found a violation, in words.
     pub violations: Vec<String>,
     /// Why the run does not show everything, in words that are the same for all runs: checks of the scenario that could
-    /// not be made,
-    /// and a load generator that was late.
+    /// not be made, a load generator that was late, and nodes that other programs starved of CPU time.
     pub blind: BTreeSet<String>,
     /// Every limit of the scenario, written or implied, and whether the run broke it.
     pub limits: BTreeMap<String, bool>,
