@@ -17,15 +17,26 @@ use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
 // Public because a release had it.
 pub(crate) use self::implied::AT_THE_END;
+pub use self::windows::Windows;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
     windows::Lateness,
 };
-pub use self::{starved::starvation, windows::Windows};
 use crate::failover::Failover;
 
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+    let mut reports = evaluate_ignoring_starvation(run, failovers);
+    starved::excuse(&mut reports, run);
+    reports
+}
+
+/// The limits of a run whose nodes other programs starved of CPU time, without that excuse. `None` for any other run.
+pub fn unexcused_if_starved(run: &RunDirectory, failovers: &[Failover]) -> Option<Vec<LimitReport>> {
+    starved::starvation(run).map(|_| evaluate_ignoring_starvation(run, failovers))
+}
+
+fn evaluate_ignoring_starvation(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let mut reports = evaluate_as_recorded(run, failovers);
     let is_broken = |report: &LimitReport| !report.holds && !report.undecided;
     let is_in_flight = |operation: &Operation| operation.sent_ns().is_some() && operation.done_ns().is_none();
@@ -100,7 +111,6 @@ fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<Limit
     let mut reports = measure_all(run, failovers);
     flows::excuse_lack_of_users(&mut reports, run.flows.rows(), &run.scenario);
     flows::excuse_unread(&mut reports, &run.traffic, &run.scenario);
-    starved::excuse(&mut reports, run);
     // The requests that a mistake in the scenario has failed say nothing about the service.
     let is_defect = |cause| matches!(cause, Cause::GeneratorFailed | Cause::ClientFailed);
     let has_own_requests = run.scenario.operation_names().own().len() > 0;

@@ -25,7 +25,7 @@ const MIN_OK_RATIO: f64 = 0.05;
 /// If the nodes of a run were starved, how much of the CPUs other programs used, percent.
 ///
 /// In a run with faults, what a fault did could not be told from the overload, and would be excused with it.
-pub fn starvation(run: &RunDirectory) -> Option<f64> {
+pub(super) fn starvation(run: &RunDirectory) -> Option<f64> {
     if run.has_earlier_rules || !run.scenario.faults.is_empty() || !measures_the_whole_system(run) {
         return None;
     }

@@ -8,7 +8,7 @@ use std::{
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
     findings::{Kind, Rule},
-    limit::starvation,
+    limit::{LimitReport, unexcused_if_starved},
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::statistics::LatencyRecorder;
@@ -46,7 +46,7 @@ pub struct Numbers {
     /// Checks that found a violation, in words.
     pub violations: Vec<String>,
     /// Why the run does not show everything, in words that are the same for all runs: checks of the scenario that could
-    /// not be made, a load generator that was late, and nodes that other programs starved of CPU time.
+    /// not be made, and a load generator that was late.
     pub blind: BTreeSet<String>,
     /// Every limit of the scenario, written or implied, and whether the run broke it.
     pub limits: BTreeMap<String, bool>,
@@ -66,6 +66,9 @@ impl Numbers {
             let outages = kind.unavailable.sorted().iter().map(|ms| ms.max(SHORTEST_MS)).collect();
             (kind.kind.clone(), outages)
         });
+        // Base and head share the machine, so a head that is starved more often needs more CPU time.
+        let unexcused = unexcused_if_starved(run, &assessment.failovers);
+        let reports = unexcused.as_ref().unwrap_or(&assessment.limits);
         Self {
             run: path.to_owned(),
             scenario: run.manifest.scenario.clone(),
@@ -77,8 +80,8 @@ impl Numbers {
             // The first leader was there before the load.
             elections: (terms.len() + without_term).saturating_sub(1) as u64,
             violations: violations(run, assessment),
-            blind: blind(run, assessment),
-            limits: limits(assessment),
+            blind: blind(assessment, reports),
+            limits: limits(reports),
             interrupted: run.manifest.interrupted.clone(),
             caveat: assessment.caveat,
         }
@@ -104,7 +107,7 @@ fn violations(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
 }
 
 /// What the run could not show. A load generator that was late has measured itself.
-fn blind(run: &RunDirectory, assessment: &Assessment) -> BTreeSet<String> {
+fn blind(assessment: &Assessment, reports: &[LimitReport]) -> BTreeSet<String> {
     let is_late = assessment.finding(Kind::GeneratorLate).is_some();
     let reasons = assessment.findings.iter().filter_map(|finding| match (finding.kind, &finding.rule) {
         (Kind::GeneratorLate, _) => Some("the load generator was late".to_owned()),
@@ -115,17 +118,17 @@ fn blind(run: &RunDirectory, assessment: &Assessment) -> BTreeSet<String> {
             Some(format!("check {} could not be completed", check.name()))
         }
         (Kind::Undecided, Rule::Limit { text, implied: Some(Implied::Recovered) }) if !is_late => {
-            Some(format!("limit {text:?} could not be decided"))
+            let is_undecided = reports.iter().any(|report| report.text == *text && report.undecided);
+            is_undecided.then(|| format!("limit {text:?} could not be decided"))
         }
         _ => None,
     });
-    let is_starved = assessment.limits.iter().any(|limit| limit.undecided) && starvation(run).is_some();
-    reasons.chain(is_starved.then(|| "other programs starved the nodes of CPU time".to_owned())).collect()
+    reasons.collect()
 }
 
 /// Which limits were broken.
-fn limits(assessment: &Assessment) -> BTreeMap<String, bool> {
-    assessment.limits.iter().map(|limit| (limit.text.clone(), !limit.holds && !limit.undecided)).collect()
+fn limits(reports: &[LimitReport]) -> BTreeMap<String, bool> {
+    reports.iter().map(|limit| (limit.text.clone(), !limit.holds && !limit.undecided)).collect()
 }
 
 fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> {

@@ -34,24 +34,3 @@ fn a_run_tells_what_it_does_not_show() {
     *operation = operation.at(sent_ns, done_ns);
     assert!(blind(&run).contains("the load generator was late"), "{:?}", blind(&run));
 }
-
-#[test]
-fn a_limit_that_starvation_excuses_does_not_count_as_met() {
-    use evaluation_run::synthetic::machine::{always, limit, plan};
-    use loadgen_record::MachineMetric::{CpuPressurePercent, OtherCpuPercent};
-
-    let mut run = plan(&[]).run();
-    limit(&mut run, &["ok_ratio >= 0.99"]);
-    always(&mut run, CpuPressurePercent, 100.0);
-    always(&mut run, OtherCpuPercent, 40.0);
-    let latency_ns = run.scenario.load.timeout.as_nanos() as i64 / 2;
-    for (index, operation) in run.history.operations.iter_mut().enumerate() {
-        *operation = operation.at(operation.sent_ns(), Some(operation.due_ns + latency_ns));
-        if index % 20 == 0 {
-            operation.outcome = loadgen_scenario::OutcomeKind::Failed;
-        }
-    }
-    let numbers = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
-    assert!(!numbers.limits["ok_ratio >= 0.99"], "it is not known to be broken");
-    assert!(numbers.blind.contains("other programs starved the nodes of CPU time"), "{:?}", numbers.blind);
-}

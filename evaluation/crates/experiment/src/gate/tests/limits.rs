@@ -29,8 +29,40 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
     let message = "limit \"ok_ratio >= 0.99\" was not met in 12 of 12 runs of the head, and in 0 of the base";
     assert_eq!(all.reasons, [message]);
     assert_eq!(break_in(0, 1).verdict, Verdict::Inconclusive, "one may be chance, and holds nothing");
+    assert_eq!(break_in(1, 6).verdict, Verdict::Inconclusive);
     assert_eq!(break_in(3, 4).verdict, Verdict::Pass);
     assert_eq!(break_in(12, 12).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_limit_that_starvation_excuses_in_a_run_is_compared_as_broken() {
+    use evaluation_run::synthetic::machine::{always, limit, plan};
+    use loadgen_record::MachineMetric::{CpuPressurePercent, OtherCpuPercent};
+
+    let mut run = plan(&[]).run();
+    limit(&mut run, &["ok_ratio >= 0.99"]);
+    always(&mut run, CpuPressurePercent, 100.0);
+    always(&mut run, OtherCpuPercent, 40.0);
+    let latency_ns = run.scenario.load.timeout.as_nanos() as i64 / 2;
+    for (index, operation) in run.history.operations.iter_mut().enumerate() {
+        *operation = operation.at(operation.sent_ns(), Some(operation.due_ns + latency_ns));
+        if index % 20 == 0 {
+            operation.outcome = loadgen_scenario::OutcomeKind::Failed;
+        }
+    }
+    let assessment = assess(&run);
+    let limit = &assessment.limits[0];
+    assert!(limit.undecided, "{}", limit.shown);
+    assert!(Numbers::of("somewhere".as_ref(), &run, &assessment).limits["ok_ratio >= 0.99"]);
+
+    // Other excuses count as they do for nodes that are idle, and so not starved.
+    let operation = &mut run.history.operations[1_001];
+    let [sent_ns, done_ns] = [2, 3].map(|later_s| Some(operation.due_ns + later_s * 1_000_000_000));
+    *operation = operation.at(sent_ns, done_ns);
+    let starved = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
+    run.nodes.iter_mut().for_each(|sample| sample.cpu_percent = 2.0);
+    let idle = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
+    assert_eq!((starved.limits, starved.blind), (idle.limits, idle.blind));
 }
 
 #[test]
