@@ -119,6 +119,8 @@ impl Scene {
             }
             _ if mutant == Mutant::ConfirmationAfterFlush => Some(Self::SlowDisk),
             _ if mutant == Mutant::WaitForSlowestDisk => Some(Self::HangingDisk),
+            // They only show if a certain node wins an election, which a single run leaves to chance.
+            _ if matches!(mutant, Mutant::ForgottenVote | Mutant::VoteForLaggard) => Some(Self::PowerCuts),
             Needs::Load => Some(Self::Load),
             Needs::Crashes => Some(Self::Crashes),
             Needs::BadLinks => Some(Self::BadLinks),
