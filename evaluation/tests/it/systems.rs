@@ -342,6 +342,22 @@ mix = { view = 50, discover = 20, seal = 10, grant = 10, register = 5, revoke = 
 
     #[test]
     #[ignore = "slow: .ci/run --all runs it"]
+    fn writes_move_to_another_node_when_only_clients_are_cut_off_from_the_writer() {
+        if !is_there() {
+            return;
+        }
+        // The writer stays in the cluster. The cut outlasts the timeout, so a write that waited for it would not succeed.
+        let load = "clients = 4\narrival = 'closed'\ntimeout = '8s'\nstages = [{ for = '12s' }]\n\
+                    mix = { register = 1 }";
+        let cut = "[[fault]]\nat = '1s'\ndo = 'partition'\ntarget = 'leader'\nwith = 'clients'";
+        let (_, summary) = run(tempfile::tempdir().unwrap().path(), "system = \"galera\"", load, cut);
+        assert_right(&summary);
+        assert_eq!(summary["verdict"], "pass", "{summary:#}");
+        assert_eq!(summary["operations"]["ok"], summary["operations"]["offered"], "{summary:#}");
+    }
+
+    #[test]
+    #[ignore = "slow: .ci/run --all runs it"]
     fn veil_goes_on_with_a_spare_when_the_server_with_its_log_is_lost() {
         if !is_there() {
             return;

@@ -1,15 +1,16 @@
 //! Galera: servers of MariaDB that replicate to each other.
 //!
 //! Any of them accepts writes, but simultaneous changes of the same row conflict. So all clients write to one server,
-//! and to the next one when that has left the cluster. They read from all servers.
+//! and to the next one when that has left the cluster or is unavailable. They read from all servers.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates, Server};
 use loadgen_record::{Call, Outcome};
 use loadgen_scenario::{GaleraSettings, MariaDbUpdate};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use veil_types::{Member, NodeId};
 
 use crate::{AttemptError, Held, Store, SystemError, mariadb, ports};
@@ -28,6 +29,8 @@ const AT_ONCE: &str = "SET STATEMENT wsrep_sync_wait = 0 FOR ";
 /// Reads the state of a node, and the members of the cluster.
 const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN \
 ('wsrep_ready', 'wsrep_last_committed', 'wsrep_incoming_addresses')";
+/// How long a node may fail to report that it is ready, before it counts as unavailable.
+const READY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The servers of a cluster. The first one founds it, and the others get their data from there.
 pub(crate) fn servers(settings: GaleraSettings, nodes: usize) -> Result<Vec<Server>, SystemError> {
@@ -88,6 +91,8 @@ pub(crate) struct Galera {
     /// The addresses of the servers for clients, in the same order.
     addresses: Vec<String>,
     writer: Mutex<Writer>,
+    /// Since when each node has been polled without reporting that it is ready.
+    unready_since: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
 /// The node to which clients write.
@@ -116,7 +121,17 @@ impl Galera {
             servers: nodes.iter().map(server).collect(),
             addresses: nodes.to_vec(),
             writer: Mutex::default(),
+            unready_since: Mutex::default(),
         }
+    }
+
+    /// The only node that gets writes: the writer, or the first available node while the writer is unavailable.
+    fn write_target(&self, now: Instant) -> Option<NodeId> {
+        let writer = self.writer.lock().node?;
+        let unready = self.unready_since.lock();
+        let is_available = |node: &NodeId| unready.get(node).is_none_or(|since| now < *since + READY_TIMEOUT);
+        let mut nodes = [writer].into_iter().chain((1..).take(self.servers.len()));
+        Some(nodes.find(is_available).unwrap_or(writer))
     }
 
     fn server(&self, node: NodeId) -> Result<&mariadb::MariaDb, AttemptError> {
@@ -137,12 +152,15 @@ impl NodeStates for Galera {
     /// reports that the previous one has left.
     fn state(&self, node: NodeId) -> BoxFuture<'_, Option<NodeState>> {
         Box::pin(async move {
+            // First, because the caller drops a poll that takes too long.
+            self.unready_since.lock().entry(node).or_insert_with(Instant::now);
             let status = self.server(node).ok()?.values(&format!("{AT_ONCE}{STATUS}")).await.ok()?;
             let value = |name: &str| status.get(name).map_or("", String::as_str);
             let mut writer = self.writer.lock();
             let is_ready = value("wsrep_ready") == "ON";
             if is_ready {
                 *writer = writer.among(&self.nodes(value("wsrep_incoming_addresses")));
+                self.unready_since.lock().remove(&node);
             }
             Some(NodeState {
                 term: writer.term,
@@ -160,7 +178,16 @@ impl Store for Galera {
         op: u64,
         call: &'a Call,
     ) -> BoxFuture<'a, Result<Outcome, AttemptError>> {
-        Box::pin(async move { self.server(node)?.attempt(node, op, call).await })
+        Box::pin(async move {
+            match self.write_target(Instant::now()) {
+                // A slow write is usually waiting for a row. At another node, it would conflict with the writes before it,
+                // and such conflicts can block MariaDB's replication for most of a minute.
+                Some(target) if target != node && !self.answers_alone(call) => {
+                    Err(AttemptError::NotDone(format!("not tried, because writes go to n{target}")))
+                }
+                _ => self.server(node)?.attempt(node, op, call).await,
+            }
+        })
     }
 
     fn answers_alone(&self, call: &Call) -> bool {

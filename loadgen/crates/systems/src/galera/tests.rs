@@ -32,6 +32,35 @@ fn the_next_node_is_written_to_only_when_the_last_one_has_left() {
     assert_eq!(second.among(&[]), second);
 }
 
+#[tokio::test(start_paused = true)]
+async fn one_node_gets_writes_at_a_time_and_all_get_reads() {
+    // Nothing listens at these addresses, so each poll fails, and so does each request that is sent.
+    let cluster = Galera::new(&ports::addresses(3).unwrap());
+    let receivers = async |call| {
+        let mut nodes = Vec::new();
+        for node in 1..=3 {
+            let answer = cluster.attempt(node, 0, call).await;
+            if !matches!(answer, Err(AttemptError::NotDone(why)) if why.starts_with("not tried")) {
+                nodes.push(node);
+            }
+        }
+        nodes
+    };
+    let (write, read) = (Call::Register { user: "anna".into() }, Call::Discover { user: "anna".into() });
+    *cluster.writer.lock() = Writer::default().among(&[2, 3]);
+    assert_eq!(receivers(&read).await, [1, 2, 3]);
+
+    // When all are unavailable, it may be the client that has stalled, so writes return to the writer.
+    for (target, next) in [(2, 1), (1, 3), (3, 2)] {
+        for _ in 0..2 {
+            assert!(cluster.state(target).await.is_none());
+            assert_eq!(receivers(&write).await, [target]);
+            tokio::time::advance(READY_TIMEOUT / 2).await;
+        }
+        assert_eq!(receivers(&write).await, [next]);
+    }
+}
+
 #[test]
 fn members_are_known_by_their_addresses() {
     let cluster = Galera::new(&["127.0.0.1:10", "127.0.0.1:11", "127.0.0.1:1"].map(str::to_owned));
