@@ -289,6 +289,30 @@ def lose_device() -> None:
     kill(*nodes)
 
 
+def fill_trash() -> None:
+    """Leaves a cluster in which anna has deleted one of two photos, which is now in the trash of her keeper carl."""
+    ENV["VEIL_HOME"] = "home-of-trash"
+    veil("", "cluster", "init", "trash", "--nodes", "1")
+    nodes = start_nodes("trash", 20_000)
+    for user in ("anna", "carl"):
+        veil(user, "register", user, "--no-password")
+    veil("anna", "keepers", "add", "carl")
+    peers = [start("anna", "peer", "--json")]
+    assert peers[0].stdout is not None
+    next(line for line in peers[0].stdout if b'"online"' in line)
+    party, _ = (seal("anna", photo) for photo in ("party.png", "hidden.png"))
+    peers.append(start("carl", "peer", "--keep-for", "anna"))
+    library = Path("home-of-trash/library/carl")
+    until(lambda: len(list(library.glob("*.png"))) == 2)
+    veil("anna", "delete", party)
+    until(lambda: list(library.glob(".veil/deleted/*")))
+    for peer in peers:
+        peer.terminate()
+        peer.wait()
+    Path("trash/deleted.id").write_text(party)
+    kill(*nodes)
+
+
 def make() -> None:
     png("cover.png", 256, 128, 0)
     png("lake.png", 32, 24, 1)
@@ -348,6 +372,8 @@ def make() -> None:
         share_album()
     if has_command("devices"):
         lose_device()
+    if has_command("undelete"):
+        fill_trash()
     Path("time_ms").write_text(str(int(time.time() * 1000)))
 
 

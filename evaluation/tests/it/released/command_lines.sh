@@ -21,6 +21,8 @@ searches() {
     evaluation hunt accept.toml $at_once --only kill --keep-going --secret token
     evaluation replay $veil $output $at_once --driver process --runs 1 --junit junit.xml --keep-data --no-tui --abort-on-fail
     evaluation replay store.toml $at_once --secret token
+    # 0.1.5
+    evaluation hunt store.toml $at_once --shard 2/4
 }
 
 files() {

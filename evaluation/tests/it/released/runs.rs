@@ -112,7 +112,7 @@ fn an_old_run_that_lost_a_write_fails() {
 
 #[test]
 fn a_released_experiment_is_reported() {
-    for release in ["facbc0a", "23ee089", "1bb21084", "23d34971"] {
+    for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338"] {
         let experiment = copy_of(&format!("{release}/runs/experiment"));
         let output = report(experiment.path());
         assert_eq!(output.status.code(), Some(0), "{output:?}");

@@ -67,12 +67,12 @@ fn everything_is_encoded_as_listed() {
 
 #[test]
 fn released_versions_stay_as_they_are() {
-    // The sections up to protocol 15 and cluster version 3.
-    let released = LAYOUT.split("\n# ").take(4).map(str::trim_end).collect::<Vec<_>>().join("\n");
+    // The sections up to protocol 16 and cluster version 4.
+    let released = LAYOUT.split("\n# ").take(5).map(str::trim_end).collect::<Vec<_>>().join("\n");
     let hash: String =
         digest(&SHA256, released.as_bytes()).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(
-        hash, "edb6fd5ef3aebbdb9b5e2fe7377c08d66869702a907ad3eb77f8151a2fba9a47",
+        hash, "e5acdf78ecd12880e6cde153846d979cbaa0d8d26b74e96ba5cf3d0f0325b26a",
         "only the name of an enum or a variant may change here"
     );
 }

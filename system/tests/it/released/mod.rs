@@ -32,6 +32,9 @@
 //! | `devices/cancelled-code`, `devices/recovery-code` | her recovery codes from before and after the lock-out |
 //!
 //! Since 0.1.4, carl has agreed on his page to keep anna's photos, and his library lists them in `.veil/kept`.
+//!
+//! Since 0.1.5, there is the cluster `trash`, with `home-of-trash`: anna has deleted the photo `trash/deleted.id`, which is in
+//! the trash of her keeper carl.
 
 mod albums;
 mod devices;

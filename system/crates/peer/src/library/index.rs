@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_index_of_a_release_is_read() {
-        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971"] {
+        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338"] {
             let folder = tempfile::tempdir().unwrap();
             test_support::stored::unpack(release, folder.path());
             let image = std::fs::read_to_string(folder.path().join("fetched.id")).unwrap().parse().unwrap();
