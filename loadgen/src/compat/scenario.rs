@@ -228,7 +228,7 @@ pub struct Load {
 
 convert!(Load = loadgen_scenario::Load {
     clients, generators, from, arrival, max_in_flight, timeout, stages, images, multicast; mix
-} + { flows: BTreeMap::new(), request_ids: true });
+} + { flows: BTreeMap::new(), request_ids: true, photo_size: None });
 
 impl Load {
     /// The maximum number of load generators.

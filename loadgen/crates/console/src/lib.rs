@@ -1,6 +1,8 @@
 //! The output of the programs. The terminal may be gone or the disk full, and neither should end a run.
 
 pub mod signals;
+#[doc(hidden)]
+pub mod table;
 
 use std::{
     fmt::Display,
@@ -113,6 +115,11 @@ pub fn parse_with<T: clap::Parser>(command: clap::Command) -> Result<(T, clap::A
     })
 }
 
+/// An error and its causes, as one readable line.
+pub fn sentence(error: &anyhow::Error) -> String {
+    with_causes(error.as_ref())
+}
+
 /// The lines of a table whose first row is its head. The first and last columns are text, and the others are figures.
 /// A column without content is left out.
 #[doc(hidden)]
@@ -129,11 +136,6 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
         }
     }
     lines.iter().map(|line| line.trim_end().to_owned()).collect()
-}
-
-/// An error and its causes, as one readable line.
-pub fn sentence(error: &anyhow::Error) -> String {
-    with_causes(error.as_ref())
 }
 
 #[cfg(test)]

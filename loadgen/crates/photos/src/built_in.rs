@@ -40,9 +40,19 @@ const SET: [(u32, u32, f32, Format); 12] = [
 impl Photos {
     /// The built-in set. The same seed gives the same bytes on every machine, as long as the encoders do not change.
     pub fn built_in(seed: u64) -> Self {
+        Self::draw(seed, SET)
+    }
+
+    /// The same scenes, all as JPEG files of this width and height.
+    #[doc(hidden)]
+    pub fn of_size(seed: u64, (width, height): (u32, u32)) -> Self {
+        Self::draw(seed, SET.map(|(_, _, detail, _)| (width, height, detail, Format::Jpeg)))
+    }
+
+    fn draw(seed: u64, set: [(u32, u32, f32, Format); SET.len()]) -> Self {
         // All cores draw. Nothing else is running yet, and a person is waiting.
         let photos = std::thread::scope(|scope| {
-            let drawn: Vec<_> = (SET.into_iter().enumerate())
+            let drawn: Vec<_> = (set.into_iter().enumerate())
                 .map(|(number, kind)| scope.spawn(move || photo(seed, number, kind)))
                 .collect();
             let joined = drawn.into_iter().map(|thread| thread.join());

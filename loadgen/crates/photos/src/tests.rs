@@ -51,6 +51,14 @@ fn the_built_in_set_is_pictures() {
 }
 
 #[test]
+fn all_photos_have_the_size_that_is_asked_for() {
+    for photo in Photos::of_size(3, (80, 60)).all() {
+        let picture = image::load_from_memory(&photo.bytes).unwrap();
+        assert_eq!((picture.width(), picture.height()), (80, 60));
+    }
+}
+
+#[test]
 fn every_photo_is_picked_and_none_beyond_the_last() {
     let set = Photos::built_in(1);
     assert_eq!(set.pick(0).name, "built-in-1.jpg");

@@ -18,6 +18,9 @@ use crate::{
     rows::{self, Row},
 };
 
+/// The row that says how long the command of a fault ran. Its effect may have begun at any time meanwhile.
+pub const COMMAND_MS: &str = "command_ms";
+
 /// The maximum length of a name, bytes.
 const MAX_NAME: usize = 128;
 /// The maximum length of a subject, bytes.

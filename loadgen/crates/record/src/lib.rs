@@ -38,7 +38,9 @@ mod stages;
 pub mod statistics;
 pub mod statuses;
 pub mod table;
+pub mod tasks;
 pub mod traffic;
+pub mod transitions;
 pub mod trials;
 pub mod untrusted;
 
@@ -98,6 +100,12 @@ pub mod file {
     pub const FILE_OPERATIONS: &str = "file-operations.csv";
     /// Measurements of each node per second: [`super::NodeSample`].
     pub const NODES: &str = "nodes.csv";
+    /// When nodes stopped answering, or lost their leader.
+    #[doc(hidden)]
+    pub const TRANSITIONS: &str = "transitions.csv";
+    /// How many seals each node completed.
+    #[doc(hidden)]
+    pub const COMPLETED_TASKS: &str = "completed-tasks.csv";
     /// The open files and disk use of each node per second: [`super::resources::ResourceSample`].
     #[doc(hidden)]
     pub const RESOURCES: &str = "resources.csv";

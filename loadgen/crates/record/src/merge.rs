@@ -12,8 +12,8 @@ use std::{
 use loadgen_scenario::custom::OperationNames;
 
 use crate::{
-    Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses, traffic,
-    untrusted,
+    Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses, tasks,
+    traffic, untrusted,
 };
 
 /// The maximum size of a log of latencies, bytes: one line for each second and tag, for a day.
@@ -41,6 +41,7 @@ pub fn merge_named(
 ) -> Result<Counted, RecordError> {
     let counts = parts.iter().map(|part| statuses::read(part)).collect::<Result<Vec<_>, _>>()?;
     statuses::write(run, counts.concat())?;
+    tasks::write(run, parts.iter().map(|part| tasks::read(part)).collect::<Result<Vec<_>, _>>()?.concat())?;
     traffic::write(run, &parts.iter().map(|part| traffic::read(part)).collect::<Result<Vec<_>, _>>()?)?;
     for name in [file::FLOWS, file::FLOW_DURATIONS] {
         let flows = there(parts, name)?;

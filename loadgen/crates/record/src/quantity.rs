@@ -71,6 +71,17 @@ pub fn percent(part: f64) -> String {
     format!("{} %", value.trim_end_matches(".0"))
 }
 
+/// A rate, with as many digits as matter: `0.25/s`, `9.5/s`, `4,000/s`.
+#[doc(hidden)]
+pub fn rate(per_s: f64) -> String {
+    let digits = match per_s {
+        100.0.. => return format!("{}/s", thousands(per_s.round() as u64)),
+        1.0.. => format!("{per_s:.1}"),
+        _ => format!("{per_s:.2}"),
+    };
+    format!("{}/s", digits.trim_end_matches('0').trim_end_matches('.'))
+}
+
 /// A size in bytes, in the largest unit that it fills.
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];

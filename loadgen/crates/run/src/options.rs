@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use loadgen_cluster::{access::NodeAccess, retention::Retention};
+use loadgen_cluster::{Cluster, access::NodeAccess, retention::Retention};
 use loadgen_scenario::Scenario;
 
 use crate::{WatchOptions, search::Search};
@@ -18,6 +18,8 @@ pub struct RunOptions {
     pub out: PathBuf,
     /// The addresses of an existing cluster, and how to access it. If `None`, a cluster is started.
     pub nodes: Option<(Vec<String>, NodeAccess)>,
+    /// Nodes that speak Veil's protocol, with a driver of the caller's. They take the place of those of the scenario's driver.
+    pub cluster: Option<Arc<dyn Cluster>>,
     /// The executable that acts as a node, see [`crate::cli::node`], and as a generator, see
     /// [`loadgen_workload::generator::child`].
     pub program: PathBuf,
@@ -45,6 +47,7 @@ impl RunOptions {
             name,
             out,
             nodes: None,
+            cluster: None,
             program,
             retention: Retention::Remove,
             flush: true,

@@ -8,6 +8,7 @@ use std::{
 };
 
 use hdrhistogram::Histogram;
+use loadgen_console::table;
 use loadgen_record::{HistoryReader, HistoryRecord, RecordError, file, interval::Reasons};
 use loadgen_scenario::{OperationId, OutcomeKind, Scenario};
 use serde::Serialize;
@@ -27,7 +28,7 @@ pub struct Summary {
     pub measured_s: f64,
     /// Operations that were due per second.
     pub offered_per_s: f64,
-    /// Operations that were answered per second.
+    /// The throughput: successes that arrived in the measured stages, per second.
     pub answered_per_s: f64,
     /// How long after their due times operations were sent; `None` if none was.
     pub send_error: Option<Latency>,
@@ -135,6 +136,9 @@ impl Summary {
             kinds.entry(kind).or_insert_with(Tally::new).end(outcome, took_ns);
         };
         let mut last_due_ns = 0;
+        // Those after the last request do not count if the load was stopped then.
+        let (mut arrived, mut arrived_by_last_due) = (0, 0);
+        let length_ns = scenario.load.length().as_nanos() as i64;
         for record in HistoryReader::open(&folder.join(file::HISTORY))? {
             let record = record?;
             if let HistoryRecord::Invoke { due_ns, .. }
@@ -142,6 +146,7 @@ impl Summary {
             | HistoryRecord::Shed { due_ns, .. } = &record
             {
                 last_due_ns = last_due_ns.max(u64::try_from(*due_ns).unwrap_or(0));
+                arrived_by_last_due = arrived;
             }
             match record {
                 HistoryRecord::Invoke { op, due_ns, at_ns, .. }
@@ -152,6 +157,9 @@ impl Summary {
                     open.extend(record.sent().map(|sent| (op, (sent.kind, due_ns))));
                 }
                 HistoryRecord::Complete { op, at_ns, outcome } => {
+                    arrived += u64::from(
+                        outcome.kind() == OutcomeKind::Ok && is_measured(at_ns) && at_ns < length_ns,
+                    );
                     if let Some((kind, due_ns)) = open.remove(&op) {
                         end(kind, outcome.kind(), at_ns - due_ns);
                         errors.end(scenario.operation_name(kind), &outcome);
@@ -177,7 +185,7 @@ impl Summary {
             caveat: scenario.load.arrival.caveat(),
             measured_s: measured.as_secs_f64(),
             offered_per_s: rate(all.offered, measured),
-            answered_per_s: rate(all.outcomes[OutcomeKind::Ok.name()], measured),
+            answered_per_s: rate(if stopped { arrived_by_last_due } else { arrived }, measured),
             send_error: Latency::of(&late),
             all,
             operations: kinds
@@ -223,23 +231,21 @@ impl fmt::Display for Summary {
             write!(f, "; generator lag {p50_ms:.2} ms (p50), {p99_ms:.2} ms (p99)")?;
         }
         writeln!(f)?;
-        let width = operations.keys().map(|name| name.chars().count()).fold(14, usize::max);
-        write!(f, "\n{:width$} {:>9}", "", "due")?;
-        OutcomeKind::ALL.iter().try_for_each(|kind| write!(f, " {:>9}", kind.name()))?;
-        writeln!(f, " {:>8} {:>8} {:>8} {:>8} {:>8}  ms", "mean", "p50", "p95", "p99", "max")?;
         let mut rows = Vec::from_iter(operations.iter().map(|(name, row)| (*name, row)));
         rows.sort_by_cached_key(|(name, _)| self.order.iter().position(|other| other == name));
         rows.push(("all", all));
-        for (name, Operations { offered, outcomes, latency }) in rows {
-            write!(f, "{name:width$} {offered:>9}")?;
-            OutcomeKind::ALL.iter().try_for_each(|kind| write!(f, " {:>9}", outcomes[kind.name()]))?;
-            match latency {
-                Some(Latency { mean_ms, p50_ms, p95_ms, p99_ms, max_ms }) => {
-                    writeln!(f, " {mean_ms:8.2} {p50_ms:8.2} {p95_ms:8.2} {p99_ms:8.2} {max_ms:8.2}")?;
-                }
-                None => writeln!(f, "{}", format!(" {:>8}", "-").repeat(5))?,
-            }
-        }
+        let head = ["", "due"].into_iter().chain(OutcomeKind::ALL.map(OutcomeKind::name));
+        let head = head.chain(["mean", "p50", "p95", "p99", "max ms"]).map(str::to_owned).collect();
+        let rows = rows.into_iter().map(|(name, Operations { offered, outcomes, latency })| {
+            let counts = OutcomeKind::ALL.map(|kind| outcomes[kind.name()].to_string());
+            let times = latency.map_or([None; 5], |Latency { mean_ms, p50_ms, p95_ms, p99_ms, max_ms }| {
+                [mean_ms, p50_ms, p95_ms, p99_ms, max_ms].map(Some)
+            });
+            let times = times.map(|ms| ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms:.2}")));
+            [name.to_owned(), offered.to_string()].into_iter().chain(counts).chain(times).collect()
+        });
+        let rows: Vec<Vec<String>> = std::iter::once(head).chain(rows).collect();
+        writeln!(f, "\n{}", table::fitted(&rows, |column| column > 0).join("\n"))?;
         if !errors.is_empty() {
             writeln!(f, "\nnot answered:")?;
         }
@@ -289,6 +295,7 @@ mod tests {
         let summary = summary(&[
             // Registered before the load began.
             (-100, 0, ok(10)),
+            // Due in the warm-up, and answered after it.
             (500, 0, ok(900)),
             (1_500, 5, ok(20)),
             (2_000, 0, unknown(2_000, "127.0.0.1:7101 did not answer within 2s")),
@@ -300,7 +307,7 @@ mod tests {
         assert_eq!((register.offered, register.outcomes["ok"], register.outcomes["unknown"]), (4, 1, 3));
         assert!((register.latency.unwrap().max_ms - 20.0).abs() < 0.1, "{register:?}");
         assert!((summary.send_error.unwrap().max_ms - 5.0).abs() < 0.1, "{summary:?}");
-        assert_eq!((summary.all.offered, summary.offered_per_s, summary.answered_per_s), (5, 2.5, 0.5));
+        assert_eq!((summary.all.offered, summary.offered_per_s, summary.answered_per_s), (5, 2.5, 1.0));
         let errors: Vec<_> = summary.errors.iter().collect();
         let silent = "register: a node did not answer in time";
         assert_eq!(errors, [(silent, 2), ("view: too many operations were in flight", 1)]);

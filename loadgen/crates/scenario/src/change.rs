@@ -211,7 +211,7 @@ mod tests {
             (
                 &[("load.tiemout", set(1))],
                 "--about load.tiemout: load.tiemout: unknown key, perhaps timeout was meant; expected one of clients, \
-                 generators, from, arrival, max_in_flight, timeout, stages, mix, images, multicast, request_ids",
+                 generators, from, arrival, max_in_flight, timeout, stages, mix, images, photo_size, multicast, request_ids",
             ),
             (
                 &[("load.stages", Edit::Remove)],

@@ -31,6 +31,8 @@ pub struct Load {
     pub mix: BTreeMap<OperationId, u32>,
     /// Where the photos come from.
     pub images: Images,
+    /// The width and height of all generated photos, pixels; `None` for a mix of sizes.
+    pub photo_size: Option<(u32, u32)>,
     /// Whether users ask all nodes at once, instead of only the leader.
     pub multicast: bool,
     /// Whether every write has a request ID, so that it can be retried.
@@ -177,6 +179,15 @@ impl Load {
         let last = || self.stages.last().filter(|_| !self.flows.is_empty());
         due.and_then(|due| self.stage_at(due).map(|(stage, _)| stage).or_else(last))
             .is_some_and(|stage| !stage.warmup)
+    }
+
+    /// The index of the stage in which an operation was due; the last one if it was due later.
+    pub fn stage_index(&self, due: Duration) -> usize {
+        let ends = self.stages.iter().scan(Duration::ZERO, |end, stage| {
+            *end += stage.length;
+            Some(*end)
+        });
+        ends.take_while(|end| *end <= due).count().min(self.stages.len().saturating_sub(1))
     }
 
     /// The rate at the time `at` from the start of the first stage, operations per second; 0 after the last one.

@@ -10,7 +10,7 @@ macro_rules! shipped {
 pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "chaos" "control" "coordinators" "database-faults" "day-in-the-life" "default" "disk-full" "everything"
     "failover-100" "failover-100-5" "failover-100-cut" "failover-100-pause" "failover-100-stop"
-    "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5"
+    "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5" "ten-servers"
     "leader-kill-plain" "leader-pause" "majority-lost" "node-replaced" "overload" "overload-slow-disk"
     "partition" "policies" "power-loss" "quiet" "regression" "regression-failover" "rolling-restart"
     "rolling-upgrade" "saturation" "scale" "short" "simulated-chaos" "simulated-chaos-short" "slow-link"

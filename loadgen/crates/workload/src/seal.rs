@@ -10,7 +10,8 @@ use tokio::time::Instant;
 use veil_client::{Client, Sealed};
 use veil_crypto::seal::SealedFile;
 use veil_env::executor;
-use veil_types::{ImageId, UserName};
+use veil_types::{ImageId, NodeId, UserName};
+use veil_wire::client::NewImage;
 
 use crate::{
     Done, Operation, Planned, WorkloadState,
@@ -25,6 +26,16 @@ const VIEWERS: std::ops::RangeInclusive<usize> = 1..=4;
 const VIEWS: std::ops::RangeInclusive<u32> = 1..=20;
 /// For one in this many images, the file is kept, and the results of views are checked.
 const KEEP_ONE_IN: u64 = 8;
+
+/// The node that has sealed each image, until the generator has counted it.
+#[derive(Default)]
+struct Workers(BTreeMap<ImageId, NodeId>);
+
+/// The node that has sealed the image of an outcome. It is told only once.
+pub(crate) fn take_worker(outcome: &Outcome, state: &WorkloadState) -> Option<NodeId> {
+    let Outcome::Ok(Reply::Sealed { image, .. }) = outcome else { return None };
+    state.memory::<Workers>().lock().0.remove(image)
+}
 
 /// Seals a photo and grants views of it.
 #[derive(Debug)]
@@ -93,13 +104,14 @@ impl Seal {
         let Self { owner, photo, grants, keep } = self;
         let original = Bytes::from_owner(photo.bytes.clone());
         let client = state.client_of(&owner, client);
-        let sealing = client.seal(owner.clone(), grants.clone(), original).deadline(deadline);
-        let sealed = sealing.await;
+        let image = NewImage { grants: grants.clone(), ..NewImage::of(owner.clone()) };
+        let sealed = client.seal_by_worker(image, original).deadline(deadline).await;
         let at = Instant::now();
-        let Sealed { image, png } = match sealed {
+        let (Sealed { image, png }, worker) = match sealed {
             Ok(sealed) => sealed,
             Err(error) => return (Done { outcome: outcome(Err(error)), at }, None),
         };
+        state.memory::<Workers>().lock().0.insert(image, worker);
         let root =
             if keep { hand_over(state, &owner, image, png.clone(), photo.clone()).await } else { None };
         let (file, intact) = if keep { read(png, image).await } else { (None, None) };

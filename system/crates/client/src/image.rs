@@ -9,7 +9,7 @@ use veil_directory::{
     SetKeeperGroups, SetKeepers, View, Withdraw,
     question::{self, SignedTicket},
 };
-use veil_types::{GroupName, ImageId, UserName};
+use veil_types::{GroupName, ImageId, NodeId, UserName};
 use veil_wire::client::{NewImage, Reply, Request, Unexpected};
 
 use crate::{Call, Client};
@@ -56,6 +56,15 @@ impl Client {
     /// # }
     /// ```
     pub fn seal_image(&self, image: NewImage, original: Bytes) -> Call<'_, Sealed> {
+        Call::new(
+            self,
+            move |terms| async move { Ok(self.seal_by_worker(image, original).on(terms).await?.0) },
+        )
+    }
+
+    /// The same, with the node that did the work.
+    #[doc(hidden)]
+    pub fn seal_by_worker(&self, image: NewImage, original: Bytes) -> Call<'_, (Sealed, NodeId)> {
         Call::new(self, move |terms| async move {
             let seal = |time_left_ms| {
                 let (image, original) = (image.clone(), original.clone());
@@ -63,8 +72,8 @@ impl Client {
             };
             let answer = self.inner.ask_worker(terms.request, seal, self.open, terms.deadline).await;
             match answer.map_err(|error| self.inner.explain(error))? {
-                Reply::Sealed { image, png } => Ok(Sealed { image, png }),
-                other => Err(Unexpected::from(&other).into()),
+                (Reply::Sealed { image, png }, worker) => Ok((Sealed { image, png }, worker)),
+                (other, _) => Err(Unexpected::from(&other).into()),
             }
         })
     }

@@ -97,14 +97,14 @@ impl Inner {
     }
 
     /// Asks the worker that the coordinator assigns to a task, and another one if it fails. `seal` makes the request of an
-    /// attempt, given the milliseconds that are left.
+    /// attempt, given the milliseconds that are left. Returns the reply, and the worker that gave it.
     pub(crate) async fn ask_worker(
         self: &Arc<Self>,
         task: RequestId,
         seal: impl Fn(u64) -> AnyAsked,
         open: u32,
         deadline: Instant,
-    ) -> Result<Reply, ClientError> {
+    ) -> Result<(Reply, NodeId), ClientError> {
         let request = seal(0);
         let mut attempts = Attempts::new(&request, open, deadline);
         let mut avoid: Vec<NodeId> = Vec::new();
@@ -132,7 +132,7 @@ impl Inner {
                 self.acknowledge(task, request);
             }
             match attempted {
-                Attempted::Settled(settled) => return settled,
+                Attempted::Settled(settled) => return Ok((settled?, worker.id)),
                 Attempted::Declined(error) => return Err(attempts.declined(error)),
                 Attempted::Again { what, next } => {
                     attempts.last = what;

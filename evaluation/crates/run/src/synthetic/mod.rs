@@ -129,6 +129,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             images: Images::Photos,
             multicast: false,
             request_ids: true,
+            photo_size: None,
         },
         faults,
         chaos: None,

@@ -13,6 +13,7 @@ use loadgen_record::{
     file_operations::FileOperationCount,
     interruption::{Cause, Interruption},
     problems::NodeProblem,
+    transitions::{self, Transition},
     trials::TrialRecord,
     write_events, write_node_samples, write_stage_samples,
 };
@@ -64,6 +65,7 @@ pub(crate) struct Exercised {
 pub(crate) struct Recording {
     measured: Measured,
     observed: Observations,
+    transitions: Vec<Transition>,
     seen: Option<Seen>,
     problems: Vec<NodeProblem>,
     services: Vec<(NodeId, String)>,
@@ -87,7 +89,7 @@ impl Exercised {
         if let Err(error) = journal.finish() {
             veil_env::warn!(%error, "the measurements of the machine are not complete");
         }
-        let observed = observer.finish();
+        let (transitions, observed) = (observer.transitions(), observer.finish());
         manifest::add_nodes(manifest, system.nodes(), &state.ids);
         ended.failures.extend(system.failure().map(|why| Interruption::new(Cause::ClientFailed, why)));
         let mut problems = system.problems();
@@ -117,14 +119,14 @@ impl Exercised {
         let crashes = Vec::from_iter(crashes.iter().map(|crash| failures::of_crash(crash, &ended.failures)));
         ended.failures.retain(|one| one.cause != Cause::Crash || one.fault.is_some());
         ended.failures.splice(..0, crashes);
-        Recording { measured, observed, seen, problems, services, file_operations }
+        Recording { measured, observed, transitions, seen, problems, services, file_operations }
     }
 }
 
 impl Recording {
     /// Completes the run directory.
     pub(crate) fn write(self, Run { folder, began_at, stop, watching, .. }: &Run) -> Result<(), RunError> {
-        let Self { measured, observed, seen, problems, services, file_operations } = self;
+        let Self { measured, observed, transitions, seen, problems, services, file_operations } = self;
         let Measured { manifest, start, started, parts, mut ended, longest_stall, state } = measured;
         let (scenario, FinalState { readback, stages, .. }) = (&ended.scenario, state);
         NodeProblem::write(folder, &problems)?;
@@ -138,6 +140,7 @@ impl Recording {
         let mut events: Vec<Event> = ended.events.into_iter().chain(observed.leaders).collect();
         events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
         write_events(&folder.join(file::EVENTS), &events)?;
+        transitions::write(folder, &transitions)?;
         if let Some(seen) = seen {
             seen.judge(folder, &events, started).write(folder)?;
         }

@@ -3,7 +3,9 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use loadgen_cluster::evidence::Observation;
 use loadgen_cluster::{Cluster, link::DirectedLink};
+use loadgen_record::evidence::COMMAND_MS;
 use loadgen_record::{Event, EventKind, interruption::Cause};
 use loadgen_scenario::{
     Target,
@@ -261,6 +263,11 @@ impl Injection<'_> {
         // A command, such as a compaction, disturbs while it runs, even if it then fails.
         let is_immediate = event == EventKind::Fault && self.kind.capability() == Capability::Command;
         let completed = if is_immediate { invoked } else { self.injector.start.elapsed() };
+        if is_immediate {
+            let ms = (self.injector.start.elapsed() - invoked).as_secs_f64() * 1e3;
+            let site = self.site(node - self.choice.offset, Vec::new());
+            self.injector.recorder.add(&site, self.kind.name(), vec![Observation::new(COMMAND_MS, ms)]);
+        }
         veil_env::info!(?event, kind = self.kind.name(), node, ?completed, "fault");
         let has_failed = done.is_err();
         self.check(done);

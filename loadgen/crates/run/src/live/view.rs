@@ -1,6 +1,6 @@
 //! Draws the run on a terminal.
 
-use loadgen_console::aligned;
+use loadgen_console::table;
 use loadgen_record::{EventKind, NodeSample, interval::Ended, quantity::thousands};
 use loadgen_scenario::OutcomeKind;
 use ratatui::{
@@ -111,7 +111,7 @@ impl Model {
             let [p50, p99] = [0.5, 0.99].map(|q| times.quantile(q).map_or_else(|| "-".to_owned(), short));
             rows.push([self.names.of(*kind).to_owned(), ok, not_ok, p50, p99, limits.clone()]);
         }
-        let mut lines = aligned(&rows).into_iter();
+        let mut lines = table::lines(&rows, |column| (1..rows[0].len() - 1).contains(&column)).into_iter();
         titled(lines.next().unwrap_or_default(), lines.map(Line::from))
     }
 

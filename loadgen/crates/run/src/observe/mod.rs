@@ -8,7 +8,10 @@ use std::{
 };
 
 use loadgen_cluster::{Cluster, NodeStates, Usage};
-use loadgen_record::{Event, EventKind, NodeSample};
+use loadgen_record::{
+    Event, EventKind, NodeSample,
+    transitions::{NodeCondition, Transition},
+};
 use loadgen_scenario::{Limit, NodeResource};
 use loadgen_systems::Polling;
 use parking_lot::Mutex;
@@ -45,6 +48,7 @@ pub struct Observer {
     leadership: watch::Sender<Leadership>,
     tasks: JoinSet<()>,
     resources: Arc<Mutex<Sampled>>,
+    transitions: Arc<Mutex<Vec<Transition>>>,
 }
 
 impl Observer {
@@ -53,17 +57,25 @@ impl Observer {
     /// # Errors
     /// If `nodes` is empty.
     pub fn begin(network: Arc<dyn Network>, nodes: &[String], start: Instant) -> Result<Self, ClientError> {
+        Self::of_members(network, nodes, &[], start)
+    }
+
+    /// The same, with the transitions of those nodes that are among `members`.
+    pub(crate) fn of_members(
+        network: Arc<dyn Network>,
+        nodes: &[String],
+        members: &[Member],
+        start: Instant,
+    ) -> Result<Self, ClientError> {
         // A separate client, so that messages about the leadership do not wait behind pictures.
         let client = Client::new(network, nodes.to_vec(), CONNECTIONS)?;
-        let seen = Arc::new(Mutex::new(Observations::default()));
-        let leadership = watch::Sender::new(Leadership::default());
-        let mut tasks = JoinSet::new();
+        let mut observer = Self::without_leader();
         for address in client.nodes() {
-            let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
-            tasks.spawn(watch_leader(client.clone(), address.clone(), news));
-            tasks.spawn(sample(client.clone(), address.clone(), seen.clone(), start));
+            let node = members.iter().find(|member| member.client == *address).map(|member| member.id);
+            observer.tasks.spawn(watch_leader(client.clone(), address.clone(), observer.news(node, start)));
+            observer.tasks.spawn(sample(client.clone(), address.clone(), observer.seen.clone(), start));
         }
-        Ok(Self { seen, leadership, tasks, resources: Arc::default() })
+        Ok(observer)
     }
 
     /// Begins to observe nodes of another system, by repeatedly asking them for the leader.
@@ -77,14 +89,18 @@ impl Observer {
         start: Instant,
         polling: Polling,
     ) -> Self {
-        let seen = Arc::new(Mutex::new(Observations::default()));
-        let leadership = watch::Sender::new(Leadership::default());
-        let (members, mut tasks): (Arc<[Member]>, _) = (members.into(), JoinSet::new());
+        let (members, mut observer): (Arc<[Member]>, _) = (members.into(), Self::without_leader());
         for member in members.iter() {
-            let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
-            tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news, polling));
+            let news = observer.news(Some(member.id), start);
+            observer.tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news, polling));
         }
-        Self { seen, leadership, tasks, resources: Arc::default() }
+        observer
+    }
+
+    fn news(&self, node: Option<NodeId>, start: Instant) -> News {
+        let (seen, leadership, transitions) =
+            (self.seen.clone(), self.leadership.clone(), self.transitions.clone());
+        News { seen, leadership, transitions, start, node, condition: None }
     }
 
     /// Observes nodes that cannot be asked for their leader.
@@ -94,6 +110,7 @@ impl Observer {
             leadership: watch::Sender::default(),
             tasks: JoinSet::new(),
             resources: Arc::default(),
+            transitions: Arc::default(),
         }
     }
 
@@ -123,6 +140,11 @@ impl Observer {
     /// The leader of the highest term that any node has reported.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.subscribe()
+    }
+
+    /// When nodes stopped answering or lost their leader, so far.
+    pub(crate) fn transitions(&self) -> Vec<Transition> {
+        self.transitions.lock().clone()
     }
 
     /// Ends the observation, and returns the results.
@@ -161,19 +183,34 @@ impl Samples {
     }
 }
 
+/// Records what one node says about the leader.
 struct News {
     seen: Arc<Mutex<Observations>>,
     leadership: watch::Sender<Leadership>,
+    transitions: Arc<Mutex<Vec<Transition>>>,
     start: Instant,
+    /// Its ID, if the run has started it.
+    node: Option<NodeId>,
+    /// `None` while it names a leader.
+    condition: Option<NodeCondition>,
 }
 
 impl News {
-    fn tell(&self, now: &Leadership) {
-        self.record(now, Some(now.term));
+    fn enter(&mut self, condition: Option<NodeCondition>) {
+        if std::mem::replace(&mut self.condition, condition) != condition
+            && let Some((node, state)) = self.node.zip(condition)
+        {
+            self.transitions.lock().push(Transition {
+                at_s: self.start.elapsed().as_secs_f64(),
+                node,
+                state,
+            });
+        }
     }
 
     /// `term` is the one that the system has reported, if any.
-    fn record(&self, now: &Leadership, term: Option<u64>) {
+    fn record(&mut self, now: &Leadership, term: Option<u64>) {
+        self.enter(now.leader.is_none().then_some(NodeCondition::Leaderless));
         let is_newer = self.leadership.send_if_modified(|known| {
             let newer = now.term > known.term || (now.term == known.term && known.leader.is_none());
             if newer && now.leader.is_some() {
@@ -202,15 +239,20 @@ impl News {
     }
 }
 
-async fn watch_leader(client: Client, address: String, news: News) {
+async fn watch_leader(client: Client, address: String, mut news: News) {
     let mut seen = Leadership::default();
     loop {
         match client.node(&address).watch_leadership(seen.clone()).await {
             Ok(now) => {
-                news.tell(&now);
+                news.record(&now, Some(now.term));
                 seen = now;
             }
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(_) => {
+                news.enter(Some(NodeCondition::Unreachable));
+                // A node that is back may know nothing new, and would then not answer for a long time.
+                seen = Leadership::default();
+                tokio::time::sleep(PAUSE).await;
+            }
         }
     }
 }
@@ -219,7 +261,7 @@ async fn ask_who_leads(
     states: Arc<dyn NodeStates>,
     node: NodeId,
     members: Arc<[Member]>,
-    news: News,
+    mut news: News,
     polling: Polling,
 ) {
     loop {
@@ -227,6 +269,8 @@ async fn ask_who_leads(
         if let Some(state) = &state {
             let leader = members.iter().find(|member| Some(member.id) == state.leader).cloned();
             news.record(&Leadership { term: state.term, leader }, states.has_terms().then_some(state.term));
+        } else {
+            news.enter(Some(NodeCondition::Unreachable));
         }
         tokio::time::sleep(polling.interval(state.is_some_and(|state| state.leader.is_some()))).await;
     }
@@ -306,11 +350,10 @@ mod tests {
 
     #[test]
     fn every_leader_is_told_once_and_a_second_one_of_a_term_too() {
-        let (seen, leadership) = (Arc::default(), watch::Sender::default());
-        let news = News { seen, leadership, start: Instant::now() };
+        let mut news = Observer::without_leader().news(Some(1), Instant::now());
         for (term, id) in [(1, 1), (1, 1), (2, 2), (2, 3), (2, 2)] {
             let leader = Member { id, client: String::new(), cluster: String::new() };
-            news.tell(&Leadership { term, leader: Some(leader) });
+            news.record(&Leadership { term, leader: Some(leader) }, Some(term));
         }
         let told: Vec<_> = news.seen.lock().leaders.iter().map(|event| (event.term, event.node)).collect();
         assert_eq!(told, [(Some(1), 1), (Some(2), 2), (Some(2), 3)]);

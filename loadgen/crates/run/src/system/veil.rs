@@ -49,7 +49,9 @@ impl SystemUnderTest for Veil {
     async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError> {
         let RunOptions { scenario, program, retention, .. } = options;
         let wanted = &scenario.cluster;
-        let nodes = if let Some((addresses, access)) = options.nodes.clone() {
+        let nodes = if let Some(cluster) = options.cluster.clone() {
+            Nodes::of(cluster)
+        } else if let Some((addresses, access)) = options.nodes.clone() {
             if wanted.distance != Distance::default() || wanted.programs.named().count() > 0 {
                 let reason = "cluster.distance, program and upgrade_to need a cluster that the run starts: leave out --nodes";
                 return Err(DriverError::new(reason).into());
@@ -113,7 +115,8 @@ impl SystemUnderTest for Veil {
     }
 
     fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
-        Observer::begin(self.network.clone(), self.client.nodes(), start)
+        let members = self.nodes.cluster.as_ref().map_or(&[][..], |cluster| cluster.members());
+        Observer::of_members(self.network.clone(), self.client.nodes(), members, start)
     }
 
     fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {

@@ -37,7 +37,7 @@ table! {
         /// 1, 3 or 5; with MariaDB, 1; of your own system, 1 to 9
         nodes = number().by_default("3") => cluster.nodes;
         /// up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them
-        /// only as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
+        /// only by name, or as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
         workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers;
         /// processes, [containers](../testing/drivers.md#docker), [on several hosts](../testing/drivers.md#many-hosts), or
         /// [simulated](../testing/simulated-driver.md)
@@ -127,6 +127,10 @@ pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cl
         (Some(item), Some(Source::Compose { services, .. })) => {
             item.integer_among(&[services.len() as u32], "the number of node.services")?
         }
+        (Some(item), _) if SystemProperties::of(system).has_node_config => item.integer_among(
+            &[1, 3, 5],
+            "1, 3 or 5, which are the nodes that vote. Add further servers with cluster.workers: nodes = 5 and workers = 5 make ten",
+        )?,
         (Some(item), _) if SystemProperties::of(system).needs_odd_size => {
             item.integer_among(&[1, 3, 5], "1, 3 or 5")?
         }

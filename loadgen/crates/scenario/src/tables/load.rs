@@ -37,6 +37,9 @@ table! {
         mix = either(word(&["everything"]), map(number())) => mix::write(&load.mix, names);
         /// twelve generated photos, or the PNG and JPEG files in a folder and its subfolders: 16 MiB each, 1 GiB in all
         images: Images = text().read(images).or("photos") => written_images(&load.images);
+        /// the size of all generated photos, such as `"800x600"`; 16 to 4,096 pixels each way
+        photo_size: Option<(u32, u32)> = text().read(photo_size).optional().by_default("a mix, from 320x240 to 1600x1200")
+            => load.photo_size.map(|(width, height)| format!("{width}x{height}"));
         /// ask [all nodes at once](../internals/protocol.md#retries)
         multicast: bool = flag().or_omitted(false) => load.multicast;
         /// with `false`, etcd gets `grant` and `revoke` as [plain puts](../testing/external-systems.md#operations)
@@ -75,12 +78,20 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
         stages: stages(keys, arrival, has_commands)?,
         mix: custom.map_or_else(|| mix::mix(keys), |custom| mix::custom(keys, custom))?,
         images: keys.images()?,
+        photo_size: keys.photo_size()?,
         multicast: keys.multicast()?,
         request_ids: keys.request_ids()?,
         flows,
     };
     if let Err(SplitError { generators, expected }) = load.can_be_split(load.generators) {
         return Err(keys.invalid("generators", format_args!("{generators} are too many"), expected));
+    }
+    if load.photo_size.is_some() && (load.images != Images::Photos || custom.is_some()) {
+        return Err(keys.invalid(
+            "photo_size",
+            "only applies to the generated photos of Veil's users",
+            "no such key",
+        ));
     }
     if load.length() > MAX_DURATION {
         return Err(keys.invalid("stages", "together too long", "at most \"24h\""));
@@ -155,6 +166,14 @@ fn images(item: &Item) -> Result<Images, Invalid> {
         "" => Err(item.invalid("is empty", EXPECTED)),
         folder => Ok(Images::Folder(folder.into())),
     }
+}
+
+fn photo_size(item: &Item) -> Result<(u32, u32), Invalid> {
+    const EXPECTED: &str = "a width and a height of 16 to 4096 pixels, such as \"800x600\"";
+    let text = item.string(EXPECTED)?;
+    let side = |text: &str| text.trim().parse().ok().filter(|pixels| (16..=4096).contains(pixels));
+    let size = text.split_once(['x', 'X', '×']).and_then(|(width, height)| side(width).zip(side(height)));
+    size.ok_or_else(|| item.invalid(format_args!("{text:?} is not possible"), EXPECTED))
 }
 
 fn written_images(images: &Images) -> PathBuf {

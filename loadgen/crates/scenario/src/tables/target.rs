@@ -78,7 +78,7 @@ fn given(
     };
     let keywords = keywords(kind, cluster, has_trigger);
     let mut listed: Vec<_> = keywords.iter().map(Target::to_string).collect();
-    listed.extend(range('n', cluster.nodes));
+    listed.extend(range('n', cluster.nodes + cluster.workers));
     listed.extend(range('d', servers));
     listed.extend((cluster.node_kind() == NodeKind::Compose).then(|| "the name of a service".to_owned()));
     let expected = format!("one of {}", listed.join(", "));
@@ -87,7 +87,12 @@ fn given(
     if let Some(keyword) = keywords.into_iter().find(|keyword| keyword.to_string() == text) {
         return Ok(keyword);
     }
-    let parts: Vec<_> = name.split([',', '+']).map(|part| cluster.nodes_named(part.trim())).collect();
+    let workers = u64::from(cluster.nodes) + 1..=u64::from(cluster.nodes + cluster.workers);
+    let named = |name: &str| {
+        let worker = workers.clone().find(|worker| Member::Node(*worker).to_string() == folded(name));
+        worker.map_or_else(|| cluster.nodes_named(name), |worker| vec![worker])
+    };
+    let parts: Vec<_> = name.split([',', '+']).map(|part| named(part.trim())).collect();
     if parts.iter().all(|nodes| !nodes.is_empty()) {
         let mut nodes = parts.concat();
         nodes.sort_unstable();

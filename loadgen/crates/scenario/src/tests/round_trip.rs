@@ -71,6 +71,7 @@ fn load() -> impl Strategy<Value = Load> {
                 images,
                 multicast,
                 request_ids: true,
+                photo_size: None,
             }
         },
     )

@@ -1,6 +1,7 @@
 //! A generator's work, from its task to its history.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
@@ -8,14 +9,19 @@ use std::{
 
 use loadgen_cluster::{access::Routed, pool::Part};
 use loadgen_photos::Photos;
-use loadgen_record::{Counted, HistoryRecord, LatencyLog, RecordError, file};
+use loadgen_record::{
+    Counted, HistoryRecord, LatencyLog, RecordError, file,
+    tasks::{self, TaskCount},
+};
 use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,
 };
 use veil_client::Client;
 use veil_env::{executor, network::Network};
+use veil_types::NodeId;
 
 use super::{
     CONNECTIONS, GenerateError, Report, Task,
@@ -30,7 +36,7 @@ use super::{
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{AnyOperation, Operation as _, Operations, Plan, Scheduled, WorkloadState, population};
+use crate::{AnyOperation, Operation as _, Operations, Plan, Scheduled, WorkloadState, population, seal};
 
 /// In a closed loop, how long a user waits after an operation that was not answered. Otherwise, operations that fail
 /// immediately would be sent in a tight loop.
@@ -119,8 +125,9 @@ pub(super) async fn generate(
         feedback,
         start,
         drain_timeout,
+        completed: Arc::default(),
     };
-    let users = generator.users.clone();
+    let (users, completed) = (generator.users.clone(), generator.completed.clone());
     let (halt, halted) = watch::channel(false);
     let halting = async {
         let (mut stop, mut defect) = (stop, defect.clone());
@@ -148,6 +155,8 @@ pub(super) async fn generate(
     if let Users::Standard(clients) = &*users {
         clients.finish(&out)?;
     }
+    let completed = std::mem::take(&mut *completed.lock());
+    tasks::write(&out, completed.into_iter().map(|((stage, node), tasks)| TaskCount { stage, node, tasks }))?;
     let defect = defect.borrow().clone();
     defect.map_or(Ok(counted), |what| Err(GenerateError::Defect(what)))
 }
@@ -208,7 +217,10 @@ async fn draw(scenario: Scenario, part: Part) -> Result<(Load, Plan, Photos), Ge
         let photos = match &scenario.load.images {
             // Work with pixels is not simulated.
             _ if executor::is_simulated() => Photos::tiny(scenario.seed),
-            Images::Photos => Photos::built_in(scenario.seed),
+            Images::Photos => match scenario.load.photo_size {
+                Some(size) => Photos::of_size(scenario.seed, size),
+                None => Photos::built_in(scenario.seed),
+            },
             Images::Folder(path) => Photos::from_folder(path)?,
         };
         let plan = Plan::draw(&scenario.load, scenario.seed, part);
@@ -247,6 +259,8 @@ struct Generator {
     start: Instant,
     /// How long after the last stage operations can still be answered, whatever their timeout is.
     drain_timeout: Duration,
+    /// The successful seals, by the stage in which they were due and the node that did them.
+    completed: Arc<Mutex<BTreeMap<(usize, NodeId), u64>>>,
 }
 
 impl Generator {
@@ -324,6 +338,10 @@ impl Generator {
                 let sent = feedback.begin((planned.kind, None));
                 let done = Box::pin(target.perform(planned.op, operation, state, deadline)).await;
                 feedback.end(sent, &done.outcome, done.at - due);
+                if let Some(worker) = seal::take_worker(&done.outcome, state) {
+                    let stage = load.stage_index(due - *start);
+                    *self.completed.lock().entry((stage, worker)).or_default() += 1;
+                }
                 (kind, done)
             }
             Users::Standard(clients) => {
