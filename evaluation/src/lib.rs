@@ -166,11 +166,10 @@ pub mod failover {
 /// The plots of a report.
 pub mod figure {
     pub use evaluation_report::figure::{
-        Drawing, Figure, LEAST_FOR_ECDF, Line, LoadPoint, MAX_TRACES, NodeTasks, PaintError, experiment,
-        trace_colour,
+        Drawing, Figure, LEAST_FOR_ECDF, MAX_TRACES, NodeTasks, PaintError, trace_colour,
     };
 
-    pub use crate::compat::report::{Trace, all, overlay};
+    pub use crate::compat::report::{Line, LoadPoint, Trace, all, experiment, overlay};
 
     #[doc(hidden)]
     pub use crate::deprecated::figure::thousands;

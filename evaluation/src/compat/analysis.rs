@@ -6,6 +6,7 @@ use evaluation_analysis::{
     failover::{Again, Baseline, Elect, Gap, KindFigures, Noise, Recover, Stretch, words},
     findings,
     heat_map::HeatMapColumn,
+    load::LoadFigures,
     series::Bucket,
     verdict::Judgement,
     waits::Cause,
@@ -58,18 +59,20 @@ pub struct Assessment {
 
 convert!(Assessment = evaluation_analysis::assessment::Assessment {
     judgement, kinds, checks, limits, series, caveat; total, by_operation, failovers, stalls, waits, errors
-} + { findings: Vec::new(), properties: Vec::new(), excludes_stalls: false });
+} + { findings: Vec::new(), properties: Vec::new(), excludes_stalls: false, load: Default::default(), names: Default::default() });
 
 impl Assessment {
-    /// The inner assessment, without findings.
+    /// The inner assessment, without findings and throughput. Only the run could tell its warm-up from the rest.
     pub(super) fn without_run(&self, names: OperationNames) -> <Self as Released>::Inner {
         let mut inner = self.to_inner_with(names);
+        inner.names = names;
+        inner.load.all.due = inner.total.clone();
         inner.excludes_stalls =
             self.limits.iter().any(|limit| limit.text.to_lowercase().contains("unstalled"));
         inner
     }
 
-    /// The inner run and assessment. This type has no room for findings and properties, so they are found again.
+    /// The inner run and assessment. This type has no room for findings, properties and the figures after the warm-up, so they are found again.
     pub(super) fn with_run(
         &self,
         run: &RunDirectory,
@@ -77,6 +80,7 @@ impl Assessment {
         let mut inner = self.without_run(run.names());
         let run = run.to_inner();
         inner.findings = findings::find(&run, &inner.failovers, &inner.checks, &inner.limits);
+        inner.load = LoadFigures::of(&run);
         inner.properties.clone_from(&run.properties.all);
         (run, inner)
     }
@@ -245,21 +249,19 @@ pub struct Failover {
     pub nodes: Vec<u64>,
     /// When it was requested, s.
     pub asked_s: f64,
-    /// When it had happened, s. *elect* and *recover* are counted from here.
+    /// The first evidence of its effect, s, at the latest the confirmation of the driver. *recover* is counted from here.
     pub injected_s: f64,
     /// When the last of these nodes served again, s; `None` if it never did.
     pub healed_s: Option<f64>,
     /// The leader and its term when the fault was requested.
     pub leader_before: Option<(u64, u64)>,
-    /// *elect*: from the fault to the first leader of a higher term; 0 if it was seen before the fault was
-    /// known to have happened.
+    /// *elect*: from the request of the fault to the first leader of a higher term. It was shorter by up to
+    /// `injected_s - asked_s`.
     pub elect: Elect,
-    /// *unavailable*, at the fault: the longest time in which users waited for a kind of operation and none of them was
-    /// answered, from the fault until service was good.
+    /// *unavailable*, the downtime: the time that began with the fault, in which users waited for a kind of operation and none
+    /// of them was answered.
     pub unavailable: Unavailable,
-    /// The same from then until the end of the second in which it settled. `None` if service did not become good again
-    /// after the
-    /// fault, or if another fault followed at once.
+    /// The longest later outage, until the end of the second in which it settled. `None` if there was no time for one.
     pub healing: Option<Unavailable>,
     /// *unavailable* at the fault for each kind of operation in the load, counting only users who requested it.
     pub unavailable_by_operation: BTreeMap<OperationKind, Unavailable>,
@@ -301,7 +303,7 @@ convert!(Failover = evaluation_analysis::failover::Failover {
     index, kind, target, nodes, asked_s, injected_s, healed_s, leader_before, elect, longest_gap,
     mean_gap_ms, recover, settle, again, settled_s, lost_work, caught_up_ms, baseline, until_s, cut_off;
     unavailable, healing, unavailable_by_operation
-} + { labels: Default::default() });
+} + { labels: Default::default(), detected_s: None });
 
 impl Failover {
     /// One of the four figures, in ms, or a number of operations; infinite if it did not end, and `None` if the fault

@@ -1,15 +1,21 @@
 //! Reports of one run, and of several.
 
+use std::collections::BTreeMap;
 use std::{
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
+use evaluation_analysis::{
+    curve::{Curve, Point, Repeated},
+    inference::Interval,
+    knee::Knee,
+};
 use evaluation_experiment::overlay::{Facts, OverlayError};
 use evaluation_report::{
     ReportError,
     ci::Suite,
-    figure::{Figure, PaintError},
+    figure::{Figure, NodeTasks, PaintError},
     summary::{
         Check, Counts, Environment, ErrorCount, Fault, Kind, MachineStalls, Quantiles, Rate, Versions, Wait,
         WithEach,
@@ -22,6 +28,7 @@ use loadgen::{
     record::StageSample,
     scenario::{Experiment, Scenario},
 };
+use loadgen_record::statistics::Distribution;
 use serde::Serialize;
 
 use super::{
@@ -78,6 +85,75 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
 pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
     let (run, assessment) = assessment.with_run(run);
     evaluation_report::ci::of_run(&run, &assessment)
+}
+
+/// The data of one combination.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Line {
+    /// The short name: `A`, `B`, …
+    pub letter: char,
+    /// Its name in legends.
+    pub label: String,
+    /// The results under each load.
+    pub points: Vec<LoadPoint>,
+    /// *unavailable* after all faults of a type, ms.
+    pub outages: BTreeMap<String, Distribution>,
+    /// The median of each of these distributions, ms.
+    pub medians: BTreeMap<String, Interval>,
+    /// The sealing tasks of its nodes, in one run.
+    pub tasks: Vec<NodeTasks>,
+}
+
+/// The results of a cluster under one load.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct LoadPoint {
+    /// Operations that were due, a second.
+    pub offered: f64,
+    /// Operations that were answered, a second. It is drawn as the throughput.
+    pub answered: Interval,
+    /// The median of their latency, ms.
+    pub p50_ms: Option<Interval>,
+    /// The 99th percentile, ms.
+    pub p99_ms: Option<Interval>,
+}
+
+/// Draws and paints the figures that compare the combinations of an experiment. If there is a `caveat`, every figure has it.
+///
+/// # Errors
+/// If one cannot be painted.
+pub fn experiment(lines: &[Line], caveat: Option<&str>) -> Result<Vec<Figure>, PaintError> {
+    // These types have intervals, but not the runs behind them.
+    let repeated = |interval| Repeated { interval, runs: Vec::new() };
+    let point = |point: &LoadPoint| Point {
+        rate: point.offered,
+        offered: point.offered,
+        throughput: repeated(point.answered),
+        errors: None,
+        answered: repeated(point.answered),
+        p50_ms: point.p50_ms.map(repeated),
+        p99_ms: point.p99_ms.map(repeated),
+        is_brief: false,
+    };
+    let line = |line: &Line| {
+        let Line { letter, label, points, outages, medians, tasks } = line.clone();
+        let knee =
+            Knee::of_rates(points.iter().map(|point| (point.offered, point.answered.value / point.offered)));
+        let curve = Curve {
+            points: points.iter().map(point).collect(),
+            knee,
+            keeps_up: knee.is_some_and(|knee| knee.is_at_least()),
+        };
+        evaluation_report::figure::Line {
+            letter,
+            label,
+            curve,
+            outages,
+            medians,
+            tasks,
+            ..Default::default()
+        }
+    };
+    evaluation_report::figure::experiment(&Vec::from_iter(lines.iter().map(line)), caveat)
 }
 
 /// Draws and paints every figure of a run.

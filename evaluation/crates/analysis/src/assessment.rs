@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use evaluation_check::CheckReport;
-use evaluation_run::{ErrorCount, Operation, RunDirectory};
-use loadgen_record::{
-    limit::Stalls,
-    properties::Property,
-    statistics::{Latencies, LatencyRecorder, Precision},
-};
-use loadgen_scenario::{OperationId, OutcomeKind};
+use evaluation_run::{ErrorCount, RunDirectory};
+use loadgen_record::{limit::Stalls, properties::Property};
+use loadgen_scenario::{OperationId, custom::OperationNames};
 
+pub use crate::tally::Tally;
 use crate::{
+    curve::Curve,
     failover::{self, Failover, KindFigures},
     findings::{self, Finding},
     limit::{self, LimitReport},
+    load::LoadFigures,
     released,
     series::{self, Bucket},
     verdict::{self, Judgement},
@@ -32,6 +31,10 @@ pub struct Assessment {
     pub total: Tally,
     /// The same for each kind of operation.
     pub by_operation: BTreeMap<OperationId, Tally>,
+    /// Throughput, success rate and latency after the warm-up.
+    pub load: LoadFigures,
+    /// What the scenario calls its operations.
+    pub names: OperationNames,
     /// The figures of every fault.
     pub failovers: Vec<Failover>,
     /// The same for each kind of fault.
@@ -57,6 +60,11 @@ pub struct Assessment {
 }
 
 impl Assessment {
+    /// Throughput and latency against the offered load.
+    pub fn curve(&self) -> Curve {
+        Curve::of(&[&self.load.steps])
+    }
+
     /// The findings that fail the run.
     pub fn failures(&self) -> impl Iterator<Item = &Finding> {
         self.findings.iter().filter(|finding| finding.is_failure())
@@ -96,98 +104,14 @@ impl Assessment {
     }
 }
 
-/// How operations ended, and how long the answered ones took.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Tally {
-    /// Operations that were due.
-    pub offered: u64,
-    /// Operations that were answered.
-    pub ok: u64,
-    /// Operations that certainly had no effect.
-    pub failed: u64,
-    /// Operations that got no answer in time and may have taken effect.
-    pub unknown: u64,
-    /// Operations that were never sent, because too many were in flight.
-    pub shed: u64,
-    /// Latencies of the answered operations, from when they were due.
-    pub latencies: Latencies,
-    /// How late each operation was sent: the load generator's own error.
-    pub send_errors: Latencies,
-}
-
-impl Tally {
-    /// Counts operations.
-    pub fn count(operations: impl Iterator<Item = Operation>, precision: Precision) -> Self {
-        let mut count = Count::new(precision);
-        operations.for_each(|operation| count.add(&operation));
-        count.finish()
-    }
-
-    /// The sum of several tallies.
-    fn sum<'a>(tallies: impl Iterator<Item = &'a Self> + Clone) -> Self {
-        let count = |of: fn(&Self) -> u64| tallies.clone().map(of).sum::<u64>();
-        Self {
-            offered: count(|tally| tally.offered),
-            ok: count(|tally| tally.ok),
-            failed: count(|tally| tally.failed),
-            unknown: count(|tally| tally.unknown),
-            shed: count(|tally| tally.shed),
-            latencies: Latencies::together(tallies.clone().map(|tally| &tally.latencies)),
-            send_errors: Latencies::together(tallies.map(|tally| &tally.send_errors)),
-        }
-    }
-}
-
-/// A tally in progress.
-#[derive(Debug)]
-struct Count {
-    /// In the order of [`OutcomeKind::ALL`].
-    ended: [u64; OutcomeKind::ALL.len()],
-    latencies_ns: LatencyRecorder,
-    send_errors_ns: LatencyRecorder,
-}
-
-impl Count {
-    fn new(precision: Precision) -> Self {
-        Self {
-            ended: Default::default(),
-            latencies_ns: LatencyRecorder::new(precision),
-            send_errors_ns: LatencyRecorder::new(precision),
-        }
-    }
-
-    fn add(&mut self, operation: &Operation) {
-        self.ended[operation.outcome as usize] += 1;
-        self.latencies_ns.add(operation.latency_ns());
-        self.send_errors_ns.add(operation.send_error_ns());
-    }
-
-    fn finish(self) -> Tally {
-        let [ok, failed, unknown, shed] = self.ended;
-        Tally {
-            offered: ok + failed + unknown + shed,
-            ok,
-            failed,
-            unknown,
-            shed,
-            latencies: self.latencies_ns.finish(),
-            send_errors: self.send_errors_ns.finish(),
-        }
-    }
-}
-
 /// Computes all results of a run. This is a pure function without I/O.
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
     let checks = evaluation_check::run_all(run);
     let limits = released::limits(run, &failovers).unwrap_or_else(|| limit::evaluate(run, &failovers));
     let findings = findings::find(run, &failovers, &checks, &limits);
-    let mut counts: BTreeMap<OperationId, Count> = BTreeMap::new();
-    for operation in run.rows() {
-        counts.entry(operation.kind).or_insert_with(|| Count::new(run.precision())).add(&operation);
-    }
-    let by_operation: BTreeMap<OperationId, Tally> =
-        counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
+    let by_operation = Tally::by_kind(run.rows().iter(), run.precision());
+    let series = series::of_run(run);
     let stalls = run.stalls();
     Assessment {
         judgement: verdict::judge(&findings),
@@ -197,7 +121,9 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         checks,
         limits,
         kinds: failover::kinds(&failovers),
-        series: series::of_run(run),
+        load: LoadFigures::of(run),
+        names: run.scenario.operation_names(),
+        series,
         waits: waits::find(run, &failovers, &stalls),
         stalls,
         excludes_stalls: run.scenario.pass.limits.iter().any(|limit| limit.excludes_stalls),

@@ -138,7 +138,7 @@ fn find(run: &RunDirectory, node: u64, resource: NodeResource, mut series: Vec<P
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::machine::{limit, plan};
+    use evaluation_synthetic::machine::{limit, plan};
     use loadgen_record::resources::ResourceSample;
 
     use super::*;

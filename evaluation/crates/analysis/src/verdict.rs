@@ -83,7 +83,8 @@ impl Finding {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::{RunDirectory, synthetic::SyntheticRun};
+    use evaluation_run::RunDirectory;
+    use evaluation_synthetic::SyntheticRun;
     use loadgen_record::Readback;
     use loadgen_scenario::Implied;
 
@@ -366,7 +367,7 @@ mod tests {
     fn a_run_has_the_same_verdict_when_it_is_read_from_its_files() {
         let (mut run, records) = SyntheticRun::leader_kill().run_and_records();
         let folder = tempfile::tempdir().unwrap();
-        run.manifest.history = Some(evaluation_run::synthetic::write(folder.path(), &run, &records));
+        run.manifest.history = Some(evaluation_synthetic::write(folder.path(), &run, &records));
         assert_eq!(assess(&RunDirectory::open(folder.path()).unwrap()).judgement, assess(&run).judgement);
     }
 

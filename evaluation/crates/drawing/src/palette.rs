@@ -33,6 +33,14 @@ pub const MEDIAN: Ink = ink(32, 36, 42);
 pub const FAULT: Ink = ink(213, 94, 0);
 /// For text on white: darker than [`FAULT`], so that it is readable.
 pub const FAULT_TEXT: Ink = ink(168, 66, 0);
+/// A time without service.
+pub const DOWNTIME: Ink = ink(84, 39, 143);
+/// Its parts: detection, election, and the return of the clients.
+pub const PHASES: [Ink; 3] = [ink(212, 196, 234), ink(165, 135, 204), ink(122, 84, 174)];
+/// A wrong answer, or a lost write.
+pub const ANOMALY: Ink = ink(140, 81, 10);
+/// The latencies of the test machine's own disk and scheduler.
+pub const MACHINE: [Ink; 2] = [ink(90, 140, 30), ink(125, 125, 160)];
 /// For runs behind the one that a panel is about.
 pub const OTHERS: Ink = ink(196, 202, 209);
 pub const BEFORE: Ink = ink(0, 114, 178);
@@ -62,7 +70,7 @@ pub fn heat(count: u64, most: u64) -> Option<Ink> {
 }
 
 pub const SUCCEEDED: Ink = ink(120, 190, 232);
-pub const FAILED: Ink = ink(213, 94, 0);
+pub const FAILED: Ink = ink(165, 15, 21);
 pub const UNKNOWN: Ink = ink(230, 159, 0);
 pub const SHED: Ink = ink(60, 60, 60);
 

@@ -19,8 +19,9 @@ use crate::{
 const MAX_BYTES: u64 = 64 << 20;
 /// The columns before the metrics.
 const ABOUT: [&str; 3] = ["time", "run", "commit"];
-/// The column after them.
+/// The columns after them. Where the second one changes, so may a metric, without any change in the system.
 const VERDICT: &str = "verdict";
+const DEFINITIONS: &str = "definitions";
 
 /// A history that cannot be continued.
 #[derive(Debug, thiserror::Error)]
@@ -129,13 +130,13 @@ impl Table {
         Ok(Self { text, head, names, rows: Vec::new() })
     }
 
-    /// Adds the column to a table of an earlier release. It is empty for the runs that are there.
-    fn add_verdict_column(&mut self) -> Result<(), csv::Error> {
-        self.head.push(VERDICT.to_owned());
+    /// Adds a column to a table of an earlier release, with this cell for the runs that are there.
+    fn add_column(&mut self, name: &str, cell: &str) -> Result<(), csv::Error> {
+        self.head.push(name.to_owned());
         let mut writer = csv::Writer::from_writer(Vec::new());
         writer.write_record(&self.head)?;
         for row in csv::Reader::from_reader(self.text.as_bytes()).records() {
-            writer.write_record(row?.iter().chain([""]))?;
+            writer.write_record(row?.iter().chain([cell]))?;
         }
         writer.flush()?;
         self.text = String::from_utf8_lossy(writer.get_ref()).into_owned();
@@ -145,22 +146,33 @@ impl Table {
     /// Its text with the further runs. The first run decides which metrics there are; one that a later run lacks is not a
     /// number.
     fn extended(mut self) -> Result<String, String> {
-        if !self.head.is_empty() && !self.rows.is_empty() && !self.head.iter().any(|column| column == VERDICT)
-        {
-            self.add_verdict_column().map_err(|e| e.to_string())?;
+        for (name, cell) in [(VERDICT, ""), (DEFINITIONS, "1")] {
+            if !self.head.is_empty()
+                && !self.rows.is_empty()
+                && !self.head.iter().any(|column| column == name)
+            {
+                self.add_column(name, cell).map_err(|e| e.to_string())?;
+            }
         }
         let mut writer = csv::Writer::from_writer(self.text.into_bytes());
         for JudgedRun { numbers: run, verdict, profile } in &self.rows {
             let numbers = numbers(run);
             if self.head.is_empty() {
                 let metrics = numbers.iter().map(|(metric, _)| metric.name(profile.names));
-                self.head =
-                    ABOUT.into_iter().map(str::to_owned).chain(metrics).chain([VERDICT.to_owned()]).collect();
+                self.head = ABOUT
+                    .into_iter()
+                    .map(str::to_owned)
+                    .chain(metrics)
+                    .chain([VERDICT, DEFINITIONS].map(str::to_owned))
+                    .collect();
                 writer.write_record(&self.head).map_err(|e| e.to_string())?;
             }
             let value = |column: &String| {
                 if column == VERDICT {
                     return verdict.name().to_owned();
+                }
+                if column == DEFINITIONS {
+                    return Metric::DEFINITIONS.to_string();
                 }
                 let found = numbers.iter().find(|(metric, _)| metric.name(profile.names) == *column);
                 found.map_or_else(|| "nan".to_owned(), |(_, value)| format!("{value:.6}"))
@@ -188,10 +200,8 @@ fn numbers(run: &Numbers) -> Vec<(Metric, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::{
-        RunDirectory,
-        synthetic::{self, SyntheticRun},
-    };
+    use evaluation_run::RunDirectory;
+    use evaluation_synthetic::{self as synthetic, SyntheticRun};
 
     use super::*;
 
@@ -242,16 +252,16 @@ mod tests {
     }
 
     #[test]
-    fn a_table_without_verdicts_gets_them_in_its_last_column() {
+    fn an_older_table_gets_verdicts_and_tells_its_definitions_from_the_new_ones() {
         let folder = tempfile::tempdir().unwrap();
         let table = add(folder.path(), "one", |_| {}).remove(0);
         let verdict = JudgedRun::read(&folder.path().join("one")).unwrap().verdict.name();
-        assert!(std::fs::read_to_string(&table).unwrap().ends_with(&format!(",{verdict}\n")));
+        assert!(std::fs::read_to_string(&table).unwrap().ends_with(&format!(",{verdict},2\n")));
         std::fs::write(&table, "time,run,commit,none\nthen,one,abc,1\n").unwrap();
         add(folder.path(), "two", |_| {});
         let text = std::fs::read_to_string(&table).unwrap();
-        assert!(text.starts_with("time,run,commit,none,verdict\nthen,one,abc,1,\n"), "{text}");
-        assert!(text.ends_with(&format!(",two,fcd257a,nan,{verdict}\n")), "{text}");
+        assert!(text.starts_with("time,run,commit,none,verdict,definitions\nthen,one,abc,1,,1\n"), "{text}");
+        assert!(text.ends_with(&format!(",two,fcd257a,nan,{verdict},2\n")), "{text}");
     }
 
     #[test]

@@ -67,6 +67,9 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
     let is_new =
         |(_, name): &(OperationId, &str)| OperationKind::KNOWN.iter().all(|kind| kind.name() != *name);
     header.extend(columns_of(names.own().filter(is_new).map(|(_, name)| name)));
+    header.extend(
+        ["elect_at_least_ms", "elect_at_most_ms", "recover_at_most_ms", "detected_at_s"].map(str::to_owned),
+    );
     let mut rows = vec![header];
     for (fault, gaps) in failovers.iter().zip(gaps) {
         let mut row = vec![
@@ -95,6 +98,8 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
         row.extend(deprecated::cells(gaps, names));
         row.extend(cells_of(standard().map(fixed), fault));
         row.extend(cells_of(names.own().filter(is_new).map(|(kind, _)| Some(kind)), fault));
+        let (least, most) = fault.elect_ms().unzip();
+        row.extend([least, most, fault.recover_ms().map(|(_, most)| most), fault.detected_s].map(number));
         rows.push(row);
     }
     text(rows)
@@ -241,7 +246,7 @@ fn number(value: Option<f64>) -> String {
 }
 
 /// The name of a kind may be any text.
-fn text(rows: impl IntoIterator<Item = Vec<String>>) -> String {
+pub(crate) fn text(rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
     for row in rows {
         // Writing to memory cannot fail, and every row is as long as the header.

@@ -16,7 +16,7 @@ use loadgen_scenario::{
 use serde::Serialize;
 
 use crate::summary::{
-    AddedFields, ExtendedFault, ExtendedSummary, Fault, Kind, OverFaults, Summary, rounded,
+    AddedFields, ExtendedFault, ExtendedSummary, Fault, Instants, Kind, OverFaults, Summary, rounded,
 };
 
 /// The operations of the first release.
@@ -69,6 +69,7 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
     let faults = all.clone().map(|(fault, gaps)| FaultFields {
         today: ExtendedFault {
             figures: Fault::of(fault, run.scenario.operation_names()),
+            instants: Instants::of(fault),
             evidence: evidence(fault.index),
         },
         unavailable_ms: rounded(gaps.longest.ms()),

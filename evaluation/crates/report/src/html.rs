@@ -5,13 +5,9 @@ mod environment;
 mod failover;
 mod finding;
 mod logs;
+mod overview;
 
-use evaluation_analysis::{
-    absences::Absences,
-    assessment::{Assessment, Tally},
-    limit::LimitReport,
-    waits::LONG_MS,
-};
+use evaluation_analysis::{absences::Absences, assessment::Assessment, limit::LimitReport, waits::LONG_MS};
 use evaluation_run::{LogLine, RunDirectory};
 use loadgen_record::{
     EventKind,
@@ -27,10 +23,10 @@ use crate::{
     absences,
     cause::Cause,
     explorer,
-    figure::Figure,
+    figure::{self, Figure},
     page::{anchor, heading, inline, mark, page},
     stages,
-    tables::{self, list},
+    tables::{self, Request, list},
     traffic, words,
 };
 
@@ -54,8 +50,10 @@ pub(crate) fn render(
 ) -> String {
     let name = &run.manifest.name;
     let title = format!("{}: {name}", assessment.judgement.verdict.name());
+    let (lead, others): (Vec<&Figure>, Vec<_>) =
+        figures.iter().partition(|figure| figure.name == figure::lead(assessment));
     let (near, others): (Vec<&Figure>, _) =
-        figures.iter().partition(|figure| fault_of(figure, assessment).is_some());
+        others.into_iter().partition(|figure| fault_of(figure, assessment).is_some());
     let names = run.scenario.operation_names();
     let has_requests = !run.scenario.runs_commands();
     let mut load = vec![
@@ -98,8 +96,9 @@ pub(crate) fn render(
         @if traffic::is_unchecked(Some(run), assessment) { p { "Note: the responses were not checked." } }
         @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
         @if let Some(cause) = cause { (finding::cause(cause)) }
+        @if has_requests { (overview::table(assessment)) }
+        @for figure in lead { div.lead { (inline(figure)) } }
         (finding::finding(run, assessment, logs, repeat))
-        @if has_requests { (tiles(run, assessment)) }
         nav.contents aria-label="Contents" { ul {
             @for (title, _) in first.iter().chain(&sections) { li { a href={ "#" (anchor(title)) } { (title) } } }
         } }
@@ -161,41 +160,6 @@ fn waits(assessment: &Assessment, names: OperationNames) -> Markup {
     }
 }
 
-fn tiles(run: &RunDirectory, assessment: &Assessment) -> Markup {
-    let names = run.scenario.operation_names();
-    let total = &assessment.total;
-    let part = |n: u64| match total.offered {
-        0 => "–".to_owned(),
-        offered => format!("{:.3} %", (n as f64 / offered as f64 * 1e5).floor() / 1e3),
-    };
-    let own = Vec::from_iter(assessment.limits.iter().filter(|limit| limit.implied.is_none()));
-    let held = own.iter().filter(|l| l.holds).count();
-    let mut tiles = vec![
-        (part(total.ok), format!("of {} requests succeeded", thousands(total.offered))),
-        (
-            total.latencies.quantile_ms(0.99).map_or_else(|| "–".to_owned(), words::time),
-            "p99 latency".to_owned(),
-        ),
-        (thousands(total.failed + total.unknown + total.shed), "failed, unknown or shed".to_owned()),
-    ];
-    if !own.is_empty() {
-        tiles.push((format!("{held} of {}", own.len()), "limits met".to_owned()));
-    }
-    if let Some(worst) = words::longest_outage(&assessment.failovers) {
-        let operation = worst.operation.map(|kind| format!(" ({})", names.of(kind))).unwrap_or_default();
-        let noise = words::insignificance(worst).map(|why| format!(", {why}")).unwrap_or_default();
-        let what = match words::follows_overload(assessment, worst) {
-            true => format!("downtime{operation}; {}", words::OVERLOADED),
-            false if !run.scenario.cluster.names_leader() => format!("downtime{operation}{noise}"),
-            false => format!("failover downtime{operation}{noise}"),
-        };
-        tiles.insert(0, (words::unavailable(worst), what));
-    }
-    html! {
-        div.tiles { @for (value, what) in &tiles { div.tile { b { (value) } span { (what) } } } }
-    }
-}
-
 /// Folds long content.
 fn folded(long: bool, summary: &str, content: &Markup) -> Markup {
     html! {
@@ -241,16 +205,17 @@ fn limit_mark(limit: &LimitReport) -> Markup {
 fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
     let requests = tables::requests(run, assessment);
     let limits = |name: &str| tables::limits_on(name, run, assessment);
-    let has_limits = requests.iter().any(|(name, _)| !limits(name).is_empty());
+    let has_limits = requests.iter().any(|request| !limits(request.name).is_empty());
     let statuses = &run.statuses;
-    let row = |name: &str, tally: &Tally, class: &str| {
-        let own = statuses.iter().filter(|count| class == "all" || count.operation == name);
+    let row = |Request { name, label, tally, throughput }: &Request<'_>, class: &str| {
+        let own = statuses.iter().filter(|count| class == "all" || count.operation == *name);
         html! {
             tr class=(class) {
-                th scope="row" { (name) }
+                th scope="row" { (label) }
                 @for count in [tally.offered, tally.ok, tally.failed, tally.unknown, tally.shed] {
                     td.n { (thousands(count)) }
                 }
+                td.n { (throughput) }
                 @for (_, quantile) in words::QUANTILES {
                     td.n { (words::latency(tally.latencies.quantile_ms(quantile))) }
                 }
@@ -263,20 +228,19 @@ fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
         div.wide tabindex="0" role="group" aria-label="Operations" { table {
             thead { tr {
                 th scope="col" { "operation" }
-                @for name in ["offered", "ok", "failed", "unknown", "shed"] { th.n scope="col" { (name) } }
+                @for name in ["offered", "ok", "failed", "unknown", "shed", "throughput"] { th.n scope="col" { (name) } }
                 @for (name, _) in words::QUANTILES { th.n scope="col" { (name) ", ms" } }
-                @if !statuses.is_empty() { th scope="col" { "HTTP status" } }
+                @if !statuses.is_empty() { th scope="col" { "HTTP status, with warm-up" } }
                 @if has_limits { th scope="col" { "limits" } }
             } }
             tbody {
-                @if requests.len() != 1 { (row("all", &assessment.total, "all")) }
-                @for (name, tally) in &requests { (row(name, tally, "")) }
+                @if requests.len() != 1 { (row(&Request::all(assessment), "all")) }
+                @for request in &requests { (row(request, "")) }
             }
         } }
         p.quiet {
             @if let Some(sent) = words::send_error(&assessment.total) { (sent) ". " }
-            "This includes the warm-up. Latency is measured from a request's scheduled time to its response, however late "
-            "it was sent; "
+            (tables::ABOUT_REQUESTS) ", from their scheduled time to their response, however late they were sent; "
             @match run.precision() {
                 Precision::Exact => "quantiles are exact",
                 Precision::ThreeDigits => "the run is long, so quantiles are from histograms, and up to 0.1 % too high",
@@ -355,6 +319,8 @@ fn files(run: &RunDirectory) -> Markup {
         crate::file::ANOMALIES => run.scenario.checks_history(),
         file::EVENTS => !run.events.is_empty(),
         file::NODES => !run.nodes.is_empty(),
+        file::COMPLETED_TASKS => !run.tasks.is_empty(),
+        file::TRANSITIONS => !run.transitions.is_empty(),
         file::STAGES => !run.stages.is_empty(),
         file::READBACK => run.scenario.system().keeps_directory,
         "nodes/" => !run.scenario.cluster.is_running(),

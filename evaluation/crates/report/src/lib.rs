@@ -15,6 +15,7 @@ mod finding;
 mod folder;
 mod html;
 pub mod markdown;
+pub mod narrow;
 pub mod page;
 mod properties;
 mod setup;
@@ -53,6 +54,9 @@ pub mod file {
     pub const MARKDOWN: &str = "report.md";
     /// The report for scripts.
     pub const SUMMARY: &str = "summary.json";
+    /// The main figures, one in each row.
+    #[doc(hidden)]
+    pub const TABLE: &str = "summary.csv";
     /// The four figures of every fault.
     pub const FAILOVER: &str = "failover.csv";
     /// Tenths of a second.
@@ -72,6 +76,7 @@ pub mod file {
 pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
     let (derived, recorded) = FILES.split_at(5);
     let tables = [
+        (file::TABLE, "throughput, errors, latency and downtime, one figure per row"),
         (file::WAITS, "latency spikes, with their causes and the evidence"),
         (file::ERRORS, "errors, by operation and message"),
         (file::ANOMALIES, "each anomaly with its time, node and nearest fault; only if a check has failed"),
@@ -79,7 +84,14 @@ pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
     let machine =
         (recorded::MACHINE, "host fsync latency, timer delay and pressure (PSI); not for simulated runs");
     let evidence = (recorded::EVIDENCE, "what each fault did; only of runs with faults");
-    derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([machine, evidence])
+    let transitions = (recorded::TRANSITIONS, "when a node was first seen unreachable or without a leader");
+    let tasks = (recorded::COMPLETED_TASKS, "the seals that each node completed in each stage");
+    derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([
+        machine,
+        evidence,
+        transitions,
+        tasks,
+    ])
 }
 
 /// The first fifteen of the [`files`]. The length is part of its type, so it does not grow.
@@ -196,6 +208,7 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
         file::FAILOVER,
         csv::failover(&assessment.failovers, &gaps, run.scenario.operation_names()).as_bytes(),
     )?;
+    folder.put(file::TABLE, narrow::csv(&narrow::of_run(run, assessment)).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors, run.scenario.operation_names()).as_bytes())?;

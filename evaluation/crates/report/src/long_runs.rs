@@ -6,7 +6,8 @@ use evaluation_analysis::{
     assessment::{Assessment, assess},
     released,
 };
-use evaluation_run::{RunDirectory, synthetic::load_test::LoadTest};
+use evaluation_run::RunDirectory;
+use evaluation_synthetic::load_test::LoadTest;
 use loadgen_record::{Manifest, file as recorded, limit::Judged, table::Storage};
 
 use crate::{file, write};

@@ -10,7 +10,7 @@ use loadgen_record::{properties::Property, quantity::thousands};
 use crate::{
     environment::{self, LogCell, NodeColumns},
     stages,
-    tables::{self, Table},
+    tables::{self, Request, Table},
     words,
 };
 
@@ -72,7 +72,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         }
         let has_leader = run.scenario.cluster.names_leader();
         let mut columns =
-            vec!["fault", "at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
+            vec!["fault", "at", "election", "downtime", "later outage", "recovery", "unanswered"];
         if !has_leader {
             columns.remove(2);
         }
@@ -154,27 +154,40 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
     }
     table(
         &mut out,
-        &["operation", "offered", "ok", "failed", "unknown", "shed", "p50 ms", "p99 ms", "max ms"],
+        &[
+            "operation",
+            "offered",
+            "ok",
+            "failed",
+            "unknown",
+            "shed",
+            "throughput",
+            "p50 ms",
+            "p99 ms",
+            "max ms",
+        ],
         1,
     );
-    let all = std::iter::once(("all", &assessment.total));
-    for (name, tally) in all.chain(tables::requests(run, assessment)) {
+    let all = std::iter::once(Request::all(assessment));
+    for Request { label, tally, throughput, .. } in all.chain(tables::requests(run, assessment)) {
         let quantile = |q| words::latency(tally.latencies.quantile_ms(q));
         row(
             &mut out,
             &[
-                name.to_owned(),
+                label,
                 thousands(tally.offered),
                 thousands(tally.ok),
                 thousands(tally.failed),
                 thousands(tally.unknown),
                 thousands(tally.shed),
+                throughput,
                 quantile(0.5),
                 quantile(0.99),
                 quantile(1.0),
             ],
         );
     }
+    let _ = writeln!(out, "\n{}.", tables::ABOUT_REQUESTS);
     if let Some(sent) = words::send_error(&assessment.total) {
         let _ = writeln!(out, "\n{sent}.");
     }

@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
+    load::Period,
     waits::Wait,
 };
 use evaluation_run::{ErrorCount, RunDirectory};
-use loadgen_record::quantity::thousands;
+use loadgen_record::quantity::{rate, thousands};
 use loadgen_scenario::{Limit, OperationId, custom::OperationNames};
 use maud::{Markup, html};
 
@@ -118,13 +119,57 @@ pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
     kinds
 }
 
-/// The name and the figures of each kind of request, in the scenario's order.
-pub(crate) fn requests<'a>(run: &RunDirectory, assessment: &'a Assessment) -> Vec<(&'static str, &'a Tally)> {
-    let each = assessment.by_operation.iter();
-    let mut all = Vec::from_iter(each.map(|(kind, tally)| (run.scenario.operation_name(*kind), tally)));
-    in_order(run, &mut all, |(name, _)| name);
+/// The figures of one kind of request, or of all, after the warm-up.
+pub(crate) struct Request<'a> {
+    pub(crate) name: &'static str,
+    /// The name, with a remark if it was only sent in the warm-up, as a login may be. Then the figures are of that.
+    pub(crate) label: String,
+    pub(crate) tally: &'a Tally,
+    /// In words.
+    pub(crate) throughput: String,
+}
+
+impl<'a> Request<'a> {
+    pub(crate) fn of(assessment: &'a Assessment, kind: OperationId) -> Option<Self> {
+        Some(Self::new(
+            assessment.names.of(kind),
+            assessment.load.by_operation.get(&kind)?,
+            assessment.by_operation.get(&kind)?,
+        ))
+    }
+
+    pub(crate) fn all(assessment: &'a Assessment) -> Self {
+        Self::new("all", &assessment.load.all, &assessment.total)
+    }
+
+    fn new(name: &'static str, measured: &'a Period, total: &'a Tally) -> Self {
+        match measured.due.offered == 0 && total.offered > 0 {
+            true => Self {
+                name,
+                label: format!("{name} (in the warm-up)"),
+                tally: total,
+                throughput: "–".to_owned(),
+            },
+            false => Self {
+                name,
+                label: name.to_owned(),
+                tally: &measured.due,
+                throughput: rate(measured.throughput),
+            },
+        }
+    }
+}
+
+/// Each kind of request, in the scenario's order.
+pub(crate) fn requests<'a>(run: &RunDirectory, assessment: &'a Assessment) -> Vec<Request<'a>> {
+    let mut all =
+        Vec::from_iter(assessment.by_operation.keys().filter_map(|kind| Request::of(assessment, *kind)));
+    in_order(run, &mut all, |request| request.name);
     all
 }
+
+/// What readers of such a table must know.
+pub(crate) const ABOUT_REQUESTS: &str = "The warm-up is left out. Latency is that of the successful requests";
 
 /// Sorts rows about requests or flows as the scenario has them.
 pub(crate) fn in_order<T>(run: &RunDirectory, rows: &mut [T], name: impl Fn(&T) -> &str) {

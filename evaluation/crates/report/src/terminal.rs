@@ -12,12 +12,12 @@ use std::{
 use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
 use evaluation_run::{RunDirectory, escape::line};
 
-use crate::{finding, traffic, words};
+use crate::{figure, file, finding, traffic, words};
 
 /// The width of the summary, columns.
 const WIDTH: usize = 100;
 /// How many lines the rows of a brief summary may take. With the others, that makes 24.
-const HEIGHT: usize = 19;
+const HEIGHT: usize = 17;
 /// The column at which the text after a label starts.
 const MARGIN: usize = 13;
 
@@ -35,7 +35,7 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
     summary(assessment, None, html, Detail::Brief)
 }
 
-/// Like [`render`], with the request rate, the evidence for faults, and a choice of detail.
+/// Like [`render`], with the evidence for faults, and a choice of detail.
 pub fn render_run(run: &RunDirectory, assessment: &Assessment, html: &Path, detail: Detail) -> String {
     summary(assessment, Some(run), html, detail)
 }
@@ -55,8 +55,13 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
         // The table gets what the rows leave, but a third of the screen in any case.
         let room = HEIGHT.saturating_sub(rows.iter().map(height).sum::<usize>() + 1).max(HEIGHT / 3);
         if table.len() > room {
-            let more = table.split_off(room - 1).len();
-            table.push(format!("and {more} more; -v lists them"));
+            // A wide table goes on in further blocks, which have the same rows.
+            let count = table.iter().position(String::is_empty).unwrap_or(table.len());
+            table.truncate(count.min(room - 1));
+            table.push(match count - table.len() {
+                0 => "-v shows more columns".to_owned(),
+                more => format!("and {more} more; -v lists them"),
+            });
         }
         fit(&mut rows, HEIGHT - table.len() - usize::from(!table.is_empty()));
     }
@@ -73,9 +78,19 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
             &format!("  repeat     {}\n", line(&finding::command(run, "run", &scenario.to_string_lossy())));
     }
     if !table.is_empty() {
-        out += &format!("\n  {}\n", table.join("\n  "));
+        out += &format!("\n{}\n", indented(&table));
     }
-    out + &format!("\nreport: {}\n", line(&html.display().to_string()))
+    out + &files(Some(figure::lead(assessment)), file::TABLE, html)
+}
+
+/// The last lines: the paths of the plot and the table that answer the question, and of the report beside them.
+pub fn files(plot: Option<&str>, table: &str, html: &Path) -> String {
+    let plot = plot.map(|name| ("plot:  ", html.with_file_name(file::FIGURES).join(format!("{name}.png"))));
+    let paths =
+        plot.into_iter().chain([("table: ", html.with_file_name(table)), ("report:", html.to_owned())]);
+    paths.fold("\n".to_owned(), |out, (label, path)| {
+        out + &format!("{label} {}\n", line(&path.display().to_string()))
+    })
 }
 
 /// Gives the first line the colour of the verdict, if standard output is a terminal that wants colour.
@@ -131,7 +146,9 @@ fn wrap(mut text: &str, width: usize) -> Vec<String> {
     while let Some((limit, _)) = text.char_indices().nth(width - indent.len()) {
         let spaces = || text.match_indices(' ').map(|(at, _)| at);
         let fitting = || spaces().take_while(|at| *at <= limit);
-        let clause = fitting().filter(|at| *at > limit / 3 && text[..*at].ends_with([',', ';', ':'])).last();
+        let after =
+            |marks: &[char]| fitting().filter(|at| *at > limit / 3 && text[..*at].ends_with(marks)).last();
+        let clause = after(&[';']).or_else(|| after(&[',', ':']));
         let Some(end) = clause.or_else(|| fitting().last()).or_else(|| spaces().next()) else { break };
         lines.push(format!("{indent}{}", &text[..end]));
         text = &text[end + 1..];
@@ -141,24 +158,13 @@ fn wrap(mut text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// Cells in columns that are as wide as their widest cell.
+/// Cells in columns that are as wide as their widest cell. What does not fit 100 columns follows in further blocks.
 pub fn table(rows: &[impl AsRef<[String]>]) -> String {
     let rows: Vec<Vec<String>> =
         rows.iter().map(|row| row.as_ref().iter().map(|cell| line(cell)).collect()).collect();
-    let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-    let mut widths = vec![0; columns];
-    for row in &rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    let lines: Vec<String> = rows
-        .iter()
-        .map(|row| {
-            let cells: Vec<String> =
-                row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-            format!("  {}", cells.join("  ").trim_end())
-        })
-        .collect();
-    lines.join("\n")
+    indented(&loadgen_console::table::fitted(&rows, |_| false))
+}
+
+fn indented(lines: &[String]) -> String {
+    Vec::from_iter(lines.iter().map(|text| format!("  {text}").trim_end().to_owned())).join("\n")
 }

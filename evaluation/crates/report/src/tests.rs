@@ -1,10 +1,8 @@
 use std::path::Path;
 
 use evaluation_analysis::verdict::Verdict;
-use evaluation_run::{
-    History, LogLine, LogTail, NodeLog,
-    synthetic::{SyntheticRun, fault},
-};
+use evaluation_run::{History, LogLine, LogTail, NodeLog};
+use evaluation_synthetic::{SyntheticRun, fault};
 use loadgen_record::{Containers, HistoryRecord, NodeLimits, Outcome, Readback, Reply};
 use loadgen_scenario::{Arrival, HistoryCheck};
 use serde_json::Value;
@@ -122,7 +120,10 @@ fn summary_json_has_the_keys_that_scripts_read() {
 
     let fault = &summary["faults"][0];
     assert_eq!((&fault["kind"], &fault["target"]), (&"kill".into(), &"leader".into()));
-    assert_eq!(fault["elect_ms"], 298.0);
+    assert_eq!(
+        ["elect_at_least_ms", "elect_at_most_ms", "elect_ms"].map(|key| &fault[key]),
+        [298.0, 300.0, 300.0]
+    );
     let operations = &summary["operations"];
     let sum: u64 =
         ["view", "discover", "grant"].iter().map(|kind| operations[kind]["offered"].as_u64().unwrap()).sum();
@@ -308,7 +309,7 @@ fn a_few_faults_are_a_table_without_a_distribution_and_the_page_says_why() {
     assert!(!page.contains("<details>") && !folder.path().join("figures/ecdf.png").exists());
     let (folder, _) = written(&SyntheticRun::leader_kill().run());
     let page = read(&folder, file::HTML);
-    assert!(!page.contains("No distribution") && !page.contains(">p90</th>"), "one fault is no kind");
+    assert!(!page.contains("No distribution") && !page.contains("Faults by kind"), "one fault is no kind");
 }
 
 #[test]

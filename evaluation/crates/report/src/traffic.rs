@@ -1,8 +1,8 @@
 //! Flows, and the phases and bytes of HTTP requests, for every format.
 
 use evaluation_analysis::assessment::{Assessment, Tally};
-use evaluation_run::RunDirectory;
-use loadgen_console::aligned;
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_console::table::fitted;
 use loadgen_record::{
     properties::Source,
     quantity::{bytes, counted, thousands, time},
@@ -11,9 +11,9 @@ use loadgen_record::{
 use loadgen_scenario::{OutcomeKind, custom::Driving};
 use serde::Serialize;
 
-use crate::tables::{self, Table, in_order};
+use crate::tables::{self, Request, Table, in_order};
 
-/// The figures of a flow, warm-up included. Its latency is that of its steps together, without think time.
+/// The figures of a flow. Its latency is that of its steps together, without think time.
 #[derive(Serialize)]
 pub(crate) struct FlowFigures {
     /// Its name.
@@ -45,14 +45,24 @@ pub(crate) struct FlowFigures {
 }
 
 impl FlowFigures {
+    /// With the warm-up.
     pub(crate) fn all(run: &RunDirectory) -> Vec<Self> {
+        Self::of(run, |_| true)
+    }
+
+    pub(crate) fn after_warmup(run: &RunDirectory) -> Vec<Self> {
+        Self::of(run, |flow| run.scenario.load.is_measured(flow.due_ns))
+    }
+
+    fn of(run: &RunDirectory, counts: impl Fn(&Operation) -> bool) -> Vec<Self> {
         let load = &run.scenario.load;
         let all = load.flows.keys().filter(|kind| load.sends(**kind)).map(|kind| {
-            let own = || run.flows.rows().iter().filter(|flow| flow.kind == *kind);
+            let own = || run.flows.rows().iter().filter(|flow| flow.kind == *kind && counts(flow));
             let Tally { offered, ok, shed, latencies, .. } =
                 Tally::count(own().filter(|flow| !is_cut_off(flow)), run.precision());
             let (finished, cut_off) = (offered - shed, own().filter(is_cut_off).count() as u64);
-            let durations = run.flow_durations.rows().iter().filter(|flow| flow.kind == *kind);
+            let durations =
+                run.flow_durations.rows().iter().filter(|flow| flow.kind == *kind && counts(flow));
             let durations = Tally::count(durations, run.precision()).latencies;
             let [duration_p50_ms, duration_p99_ms] = [0.5, 0.99].map(|q| durations.quantile_ms(q));
             let [p50_ms, p99_ms, max_ms] = [0.5, 0.99, 1.0].map(|q| latencies.quantile_ms(q));
@@ -81,9 +91,9 @@ impl FlowFigures {
     }
 }
 
-/// The user's own flows and requests as an aligned table.
+/// The user's own flows and requests after the warm-up, as an aligned table.
 pub(crate) fn table(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
-    let (scenario, flows) = (&run.scenario, FlowFigures::all(run));
+    let (scenario, flows) = (&run.scenario, FlowFigures::after_warmup(run));
     let mut rows = vec![
         ["", "ok", "not ok", "cut off", "p50", "p99", "max", "duration p50, p99", "limits"]
             .map(str::to_owned),
@@ -96,14 +106,14 @@ pub(crate) fn table(run: &RunDirectory, assessment: &Assessment) -> Vec<String> 
                 ([flow.ok, flow.failed + flow.shed].map(thousands), flow.latencies());
             let cut_off = if flow.cut_off > 0 { thousands(flow.cut_off) } else { String::new() };
             rows.push([name.to_owned(), ok, not_ok, cut_off, p50, p99, max, duration.join(", "), limits]);
-        } else if let Some(tally) = assessment.by_operation.get(&kind) {
+        } else if let Some(Request { label: name, tally, .. }) = Request::of(assessment, kind) {
             let users = scenario
                 .load
                 .flows
                 .iter()
                 .filter(|(id, flow)| scenario.load.sends(**id) && flow.steps.contains(&kind));
             let name = match users.count() {
-                0 => name.to_owned(),
+                0 => name,
                 1 if scenario.load.mix.get(&kind).is_none_or(|weight| *weight == 0) => format!("  {name}"),
                 _ => format!("  {name} (all uses)"),
             };
@@ -113,7 +123,7 @@ pub(crate) fn table(run: &RunDirectory, assessment: &Assessment) -> Vec<String> 
         }
     }
     // The totals say all about a single request.
-    if rows.len() > 2 { aligned(&rows) } else { Vec::new() }
+    if rows.len() > 2 { fitted(&rows, |column| (1..8).contains(&column)) } else { Vec::new() }
 }
 
 fn time_or_dash(ms: Option<f64>) -> String {
@@ -135,7 +145,7 @@ pub(crate) fn flows(run: &RunDirectory, assessment: &Assessment) -> Table {
         "duration p99",
         "limits",
     ];
-    let mut flows = FlowFigures::all(run);
+    let mut flows = FlowFigures::after_warmup(run);
     in_order(run, &mut flows, |flow| flow.name);
     Table::of(columns, &flows, usize::MAX, |flow| {
         let counts = [flow.started, flow.ok, flow.failed, flow.cut_off, flow.shed].map(thousands);

@@ -1,7 +1,8 @@
 //! Describes the figures in words; the same in every format.
 
 pub use evaluation_analysis::failover::words::{
-    caught_up, elect, fault_name, healed, insignificance, noise, or_noise, recover, unavailable, with_name,
+    beside_noise, bounds, caught_up, elect, fault_name, healed, insignificance, later, noise, only_for,
+    or_noise, other_kind, recover, unavailable, with_name,
 };
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
@@ -15,7 +16,7 @@ use loadgen_record::properties::{Modality, Property, Source, Status};
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::statuses::StatusCount;
 use loadgen_record::{
-    quantity::{percent, thousands},
+    quantity::{percent, rate, thousands},
     statistics::Distribution,
 };
 use loadgen_scenario::custom::Source::Compose;
@@ -120,19 +121,25 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
         [fault] => format!("{} {}", fault.node_names(), participle(fault)),
         _ => format!("{} faults", faults.len()),
     }];
-    parts.extend(longest_outage(faults).map(|outage| {
-        let length = match outage.at_most_ms() {
-            Some(_) => unavailable(outage),
-            None => format!("more than {}", time(outage.at_least_ms())),
-        };
+    let length = |outage: &Unavailable| match outage.at_most_ms() {
+        Some(_) => unavailable(outage),
+        None => format!("more than {}", time(outage.at_least_ms())),
+    };
+    let only = |outage| only_for(outage, assessment.names);
+    parts.extend(longest_downtime(faults).map(|outage| {
+        let (length, only) = (length(outage), only(outage));
         if follows_overload(assessment, outage) {
             format!("{OVERLOADED} ({length} of downtime)")
         } else if faults.len() == 1 {
-            format!("{length} of downtime")
+            format!("{length} of downtime{only}")
         } else {
-            format!("longest downtime {length}")
+            format!("longest downtime {length}{only}")
         }
     }));
+    parts.extend(
+        longer_later_outage(faults)
+            .map(|outage| format!("later outage of {}{}", length(outage), only(outage))),
+    );
     let exercised = assessment.checks.iter().filter(|check| !check.is_idle());
     let findings = exercised.filter_map(|check| match (check.check, &check.result) {
         (HistoryCheck::NoLostAck, CheckResult::Pass) => Some("no data lost"),
@@ -164,11 +171,67 @@ pub(crate) fn commands(all: &[Property]) -> Option<String> {
     ))
 }
 
-/// The longest outage at any fault, or above noise during its healing.
-pub(crate) fn longest_outage(faults: &[Failover]) -> Option<&Unavailable> {
-    let outages =
-        faults.iter().flat_map(|fault| std::iter::once(&fault.unavailable).chain(healing_outage(fault)));
+fn longest<'a>(outages: impl Iterator<Item = &'a Unavailable>) -> Option<&'a Unavailable> {
     outages.filter(|outage| !outage.nobody_waited()).max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()))
+}
+
+/// The longest downtime of any fault.
+pub(crate) fn longest_downtime(faults: &[Failover]) -> Option<&Unavailable> {
+    longest(faults.iter().map(|fault| &fault.unavailable))
+}
+
+/// The longest later outage, if it is longer than that.
+pub(crate) fn longer_later_outage(faults: &[Failover]) -> Option<&Unavailable> {
+    let downtime_ms = longest_downtime(faults).map_or(0.0, Unavailable::figure_ms);
+    longest(faults.iter().filter_map(Failover::later_outage))
+        .filter(|outage| outage.figure_ms() > downtime_ms)
+}
+
+/// A share of requests, which is never rounded up to 100 %.
+pub fn success_rate(share: f64) -> String {
+    let digits = format!("{:.2}", (share * 1e4 + 1e-9).floor() / 1e2);
+    format!("{} %", digits.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// `p50 1.2 ms, p99 8 ms, max 20 ms`. If requests were lost, it says that this is about the others.
+pub(crate) fn percentiles(tally: &Tally) -> String {
+    let [Some(p50), Some(p99), Some(max)] =
+        [0.5, 0.99, 1.0].map(|q| tally.latencies.quantile_ms(q).map(time))
+    else {
+        return "no request succeeded".to_owned();
+    };
+    format!("p50 {p50}, p99 {p99}, max {max}{}", of_successes(tally))
+}
+
+/// What follows a latency if not all requests have one.
+pub(crate) fn of_successes(tally: &Tally) -> &'static str {
+    if tally.ok < tally.offered { " (successful requests only)" } else { "" }
+}
+
+/// `995/s of 1,000/s offered`, or the peak and the knee if there were several rates; `None` if the run ended in its warm-up.
+pub(crate) fn throughput(assessment: &Assessment) -> Option<String> {
+    let (curve, all) = (assessment.curve(), &assessment.load.all);
+    let succeeded = success_rate(all.due.success_rate().filter(|_| all.seconds > 0.0)?);
+    Some(match curve.peak().zip(curve.knee) {
+        Some((peak, knee)) => {
+            format!(
+                "peak {} at {} offered; knee {knee}; {succeeded} succeeded",
+                rate(peak.throughput.value()),
+                rate(peak.rate)
+            )
+        }
+        None => format!("{} of {} offered; {succeeded} succeeded", rate(all.throughput), rate(all.offered)),
+    })
+}
+
+/// Throughput and latency after the warm-up.
+pub(crate) fn performance(assessment: &Assessment) -> String {
+    match throughput(assessment) {
+        Some(throughput) => {
+            format!("throughput {throughput}; latency {}", percentiles(&assessment.load.all.due))
+        }
+        None => "no request was due after the warm-up".to_owned(),
+    }
 }
 
 /// What is said in the place of a fault's downtime if the trouble began earlier.
@@ -212,14 +275,6 @@ pub(crate) fn status(check: &CheckReport) -> &'static str {
     if check.is_idle() { "nothing to check" } else { check.result.name() }
 }
 
-/// The outage during the healing of a fault, unless it is within noise.
-pub(crate) fn healing_outage(fault: &Failover) -> Option<&Unavailable> {
-    fault
-        .healing
-        .as_ref()
-        .filter(|outage| outage.is_distinguishable() != Some(false) && !outage.nobody_waited())
-}
-
 /// The quantiles of tables over faults: their names and parts.
 pub const OVER_FAULTS: [(&str, f64); 4] = [("median", 0.5), ("p90", 0.9), ("p99", 0.99), ("worst", 1.0)];
 
@@ -239,11 +294,11 @@ pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
     let several = kinds.iter().filter(|kind| kind.faults > 1);
     let rows = several.flat_map(|kind| {
         let figures = [
-            ("election", &kind.elect),
+            ("election, upper bound", &kind.elect),
             (DOWNTIME[0], &kind.unavailable),
             (DOWNTIME[1], &kind.unavailable_at_most),
             ("baseline noise", &kind.noise),
-            ("healing downtime, lower bound", &kind.healing),
+            ("later outage, lower bound", &kind.healing),
             ("recovery", &kind.recover),
         ];
         figures.into_iter().filter(|(_, values)| values.count() > 0).map(|(figure, values)| {
@@ -311,7 +366,7 @@ pub fn holds(limit: &LimitReport) -> (&'static str, &'static str) {
 #[cfg(test)]
 mod tests {
     use evaluation_analysis::assessment::assess;
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
 
@@ -366,12 +421,17 @@ mod tests {
     }
 
     #[test]
-    fn the_headline_has_the_outage_during_healing_if_that_is_longer() {
+    fn the_headline_has_a_later_outage_beside_the_downtime_if_that_is_longer() {
         let mut plan = SyntheticRun::leader_kill();
         plan.outages = vec![(15.003, 15.053), (23.2, 23.7)];
         let assessment = assess(&plan.run());
-        let healing = unavailable(&assessment.failovers[0].healing.unwrap());
-        assert_eq!(outline(&assessment), format!("leader killed, {healing} of downtime, no data lost"));
+        let fault = &assessment.failovers[0];
+        let [downtime, later] =
+            [fault.unavailable, fault.healing.unwrap()].map(|outage| unavailable(&outage));
+        assert_eq!(
+            outline(&assessment),
+            format!("leader killed, {downtime} of downtime, later outage of {later}, no data lost")
+        );
     }
 
     #[test]

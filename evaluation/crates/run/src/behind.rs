@@ -20,12 +20,10 @@ pub(crate) fn entries_behind(samples: &[NodeSample]) -> Vec<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::synthetic::SyntheticRun;
 
     #[test]
     fn a_node_that_was_down_has_to_catch_up() {
-        let template = SyntheticRun::leader_kill().run().nodes[0].clone();
-        let sample = |at_s, applied| NodeSample { at_s, applied, ..template.clone() };
+        let sample = |at_s, applied| NodeSample { at_s, applied, ..NodeSample::default() };
         // Not in order of time.
         let samples = [sample(1.0, 100), sample(2.0, 150), sample(1.1, 40), sample(2.1, 150)];
         assert_eq!(entries_behind(&samples), [0, 0, 60, 0]);

@@ -30,8 +30,7 @@ mod reading;
 mod sample;
 mod sort;
 pub mod standard;
-#[expect(missing_docs, reason = "only tests use it")]
-pub mod synthetic;
+
 pub mod totals;
 pub mod unusual;
 #[doc(hidden)]
@@ -57,7 +56,9 @@ use loadgen_record::{
     resources::{self, ResourceSample, Resources},
     statuses::{self, StatusCount},
     table::{Storage, Table},
+    tasks::{self, TaskCount},
     traffic::{self, Traffic},
+    transitions::{self, Transition},
     trials::TrialRecord,
     untrusted,
 };
@@ -179,6 +180,10 @@ pub struct RunDirectory {
     pub properties: Properties,
     /// The calls between members, if they were observed.
     pub calls: RecordedCalls,
+    /// When nodes stopped answering or lost their leader, in order of time.
+    pub transitions: Vec<Transition>,
+    /// How many seals each node completed.
+    pub tasks: Vec<TaskCount>,
 }
 
 impl RunDirectory {
@@ -307,6 +312,8 @@ impl RunDirectory {
             flow_durations: traffic::read_flows(&path.join(file::FLOW_DURATIONS), &scenario, storage)?.into(),
             properties: Properties::read(path)?,
             calls: RecordedCalls::read(path)?,
+            transitions: transitions::read(path)?,
+            tasks: tasks::read(path)?,
             problems,
             trials: TrialRecord::read(path)?,
             recorded_interruptions,
@@ -351,6 +358,8 @@ impl RunDirectory {
             flow_durations: Table::new(&Storage::Memory).into(),
             properties: Properties::default(),
             calls: RecordedCalls::default(),
+            transitions: Vec::new(),
+            tasks: Vec::new(),
         }
     }
 
@@ -506,6 +515,3 @@ pub fn load_scenario(path: &Path) -> Result<(Scenario, String), RunDirectoryErro
     let scenario = Scenario::parse(&text, &name).map_err(|e| RunDirectoryError::Scenario(e.to_string()))?;
     Ok((scenario, text))
 }
-
-#[cfg(test)]
-mod tests;

@@ -88,7 +88,7 @@ fn read_tail(folder: &Path, way: &Path) -> io::Result<LogTail> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::synthetic;
+    use evaluation_synthetic as synthetic;
 
     fn logs_of(folder: &Path, path: &str) -> NodeLog {
         let mut manifest = synthetic::manifest();

@@ -158,7 +158,7 @@ fn seconds(time: &str, began: SystemTime) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::synthetic::{self, fault_event};
+    use evaluation_synthetic::{self as synthetic, fault_event};
 
     #[test]
     fn lines_around_a_fault_and_its_healing_are_kept_in_order_of_time() {

@@ -28,25 +28,28 @@ use super::has_python;
 const ARCHIVE: &str = "1bb21084.tar.gz";
 /// It has the cases that 0.1.4 has added, and a few others.
 const WITH_RULES: &str = "23d34971.tar.gz";
+/// The same for 0.1.5, with trials and faults at calls.
+const WITH_CALLS: &str = "ac55e338.tar.gz";
 const LONG_RUN: &str = "1bb21084-long.tar.xz";
+/// Each value that a corrected definition has changed, with today's. None is a verdict.
+const CORRECTED: &str = include_str!("corrected.txt");
 const DERIVED: [&str; 6] =
     ["summary.json", "failover.csv", "timeseries.csv", "waits.csv", "errors.csv", "anomalies.csv"];
 
 /// An unpacked archive, and how today's results differ from it.
 struct Recorded {
+    archive: &'static str,
     folder: TempDir,
     compared: usize,
     differences: Vec<String>,
 }
 
 impl Recorded {
-    fn unpack(archive: &str) -> Self {
+    fn unpack(archive: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/released").join(archive);
-        assert!(
-            Command::new("tar").arg("-xmf").arg(archive).current_dir(&folder).status().unwrap().success()
-        );
-        Self { folder, compared: 0, differences: Vec::new() }
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/released").join(archive);
+        assert!(Command::new("tar").arg("-xmf").arg(path).current_dir(&folder).status().unwrap().success());
+        Self { archive, folder, compared: 0, differences: Vec::new() }
     }
 
     /// Each archive without what the library's types cannot hold: more than 20 named requests, and the table `hunt`.
@@ -73,7 +76,8 @@ impl Recorded {
 
     /// Compares a recorded file with what is made today.
     fn compare(&mut self, file: &Path, now: &Value) {
-        let place = format!("{} ", file.strip_prefix(&self.folder).unwrap().display());
+        let release = self.archive.trim_end_matches(".tar.gz");
+        let place = format!("{release}/{} ", file.strip_prefix(&self.folder).unwrap().display());
         self.differences.extend(differences(&place, &corrected(file), now));
         // A key that a scenario gains changes its run.
         if file.extension().is_some_and(|it| it == "toml") {
@@ -82,8 +86,9 @@ impl Recorded {
         self.compared += 1;
     }
 
-    fn assert_same(self) {
+    fn assert_same(mut self) {
         assert!(self.compared > 0);
+        self.differences.retain(|difference| !CORRECTED.lines().any(|line| line == difference));
         assert!(self.differences.is_empty(), "{}", self.differences.join("\n"));
     }
 }
@@ -214,7 +219,7 @@ fn headlines_name_the_member_that_failed_and_signatures_the_cause() {
     }
 }
 
-fn assert_reports_as_recorded(archive: &str, cases: &[&str]) {
+fn assert_reports_as_recorded(archive: &'static str, cases: &[&str]) {
     let mut recorded = Recorded::unpack(archive);
     for summary in Vec::from_iter(cases.iter().flat_map(|case| find(&recorded.at(case), "summary.json"))) {
         let (then, now) = (summary.parent().unwrap(), tempfile::tempdir().unwrap());
@@ -237,12 +242,13 @@ fn assert_reports_as_recorded(archive: &str, cases: &[&str]) {
 fn a_report_of_each_verdict_has_the_recorded_tables() {
     assert_reports_as_recorded(ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"]);
     assert_reports_as_recorded(WITH_RULES, &["pass-flows"]);
+    assert_reports_as_recorded(WITH_CALLS, &["fail-hunt-calls"]);
 }
 
 #[test]
 #[ignore = "slow: draws the figures of eighty runs"]
 fn every_report_has_the_recorded_tables() {
-    for archive in [ARCHIVE, WITH_RULES] {
+    for archive in [ARCHIVE, WITH_RULES, WITH_CALLS] {
         assert_reports_as_recorded(archive, &[""]);
     }
 }
@@ -290,6 +296,20 @@ fn the_recorded_finding_of_a_hunt_is_reproduced() {
         let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
         assert_eq!(now["reasons"][0], read(&recorded.at("fail-hunt/summary.json"))["reasons"][0]);
     }
+}
+
+#[test]
+#[ignore = "slow: real runs"]
+fn the_recorded_finding_with_faults_at_calls_is_reproduced() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(WITH_CALLS);
+    fs::copy(recorded.at("fail-hunt-calls/least.toml"), recorded.at("system/least.toml")).unwrap();
+    let now =
+        crate::printed::summary(&evaluation(&recorded.at("system"), ["replay", "least.toml", "--json"]));
+    let then = read(&recorded.at("fail-hunt-calls/summary.json"));
+    assert_eq!(now["findings"][0]["signature"], then["findings"][0]["signature"]);
 }
 
 #[test]

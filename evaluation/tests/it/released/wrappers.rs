@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::Parser as _;
-use evaluation_run::synthetic::SyntheticRun;
+use evaluation_synthetic::SyntheticRun;
 use loadgen::{
     cluster::{Cluster, LinkNeeds, NodeLimits, ProcessCluster, StartOptions},
     fault::inject_all,

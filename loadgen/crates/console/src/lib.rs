@@ -120,24 +120,6 @@ pub fn sentence(error: &anyhow::Error) -> String {
     with_causes(error.as_ref())
 }
 
-/// The lines of a table whose first row is its head. The first and last columns are text, and the others are figures.
-/// A column without content is left out.
-#[doc(hidden)]
-pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
-    let mut lines = vec![String::new(); rows.len()];
-    for column in (0..N).filter(|column| rows.iter().skip(1).any(|row| !row[*column].is_empty())) {
-        let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-        for (line, cell) in lines.iter_mut().zip(rows.iter().map(|row| &row[column])) {
-            *line += &if [0, N - 1].contains(&column) {
-                format!("{cell:width$}  ")
-            } else {
-                format!("{cell:>width$}  ")
-            };
-        }
-    }
-    lines.iter().map(|line| line.trim_end().to_owned()).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -45,6 +45,8 @@ pub fn run_fields(root: &Path) -> String {
         ("summary.json", "ExtendedSummary<Summary<ExtendedFault, Kind>>"),
         ("run.json", "StoredManifest"),
         ("events.csv", "Event"),
+        ("transitions.csv", "Transition"),
+        ("completed-tasks.csv", "TaskCount"),
         ("evidence.csv", "EvidenceRow"),
         ("file-operations.csv", "FileOperationCount"),
         ("call-counts.csv", "CallCount"),

@@ -125,6 +125,13 @@ impl Stretches {
         begun.into_iter().chain(later).reduce(|a, b| if length(&b) > length(&a) { b } else { a })
     }
 
+    /// The beginning of the first stretch that follows an answer after `at_s`; infinite if there is none.
+    pub fn first_after_answer(&self, at_s: f64) -> f64 {
+        let rows = self.all.rows();
+        rows.get(rows.partition_point(|stretch| stretch.last_answer_s <= at_s))
+            .map_or(f64::INFINITY, |next| next.from_s)
+    }
+
     fn longest_of(&self, first: usize, to_s: f64, seen_s: f64) -> Option<Stretch> {
         let end = self.all.rows().partition_point(|stretch| stretch.from_s < to_s).max(first);
         let whole =

@@ -7,7 +7,7 @@ use super::{
     Again, DECIDING_S, Elect, Failover, Recover, Stretch,
     catch_up::Progress,
     disturbance::Disturbances,
-    node_list,
+    instant, node_list,
     occurrence::Occurrence,
     part::Part,
     quiet,
@@ -19,6 +19,8 @@ use super::{
 /// The minimum duration of *at the fault*, s. Immediate effects belong to the fault, even if service is good again very
 /// soon.
 const AT_FAULT_S: f64 = 0.1;
+/// Answers that are on their way when a fault takes effect may arrive for this long, or for the p99 before it, s.
+const IN_FLIGHT_S: f64 = 0.05;
 /// Operations that are lost this long after a fault was healed still belong to it, s.
 const AFTERMATH_S: f64 = 10.0;
 /// Times that are equal on paper may differ in the last bit, s.
@@ -39,9 +41,10 @@ pub(crate) fn analyse_until_good(run: &RunDirectory) -> Vec<Failover> {
 }
 
 pub(super) fn analyse_service(run: &RunDirectory, service: &Service<'_>) -> Vec<Failover> {
-    let occurrences = Occurrence::all(&run.events);
+    let tenures = Tenures::of(run);
+    let occurrences = instant::narrowed(run, &tenures);
     let mut failovers: Vec<Failover> = Vec::with_capacity(occurrences.len());
-    let (mut disturbances, tenures) = (Disturbances::default(), Tenures::of(run));
+    let mut disturbances = Disturbances::default();
     let (progress, stalls) = (Progress::of(&run.nodes), run.stalls());
     for (i, fault) in occurrences.iter().enumerate() {
         let later = &occurrences[i + 1..];
@@ -55,6 +58,8 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service<'_>) -> Vec<
         let leadership = (tenures.before(fault.asked_s), elect);
         let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
         failover.caught_up_ms = progress.caught_up_ms(fault);
+        failover.detected_s =
+            failover.elected_s().and_then(|to_s| instant::detected_s(run, &tenures, fault, to_s));
         // A node cannot recover from this fault while an earlier one still holds it.
         let hides_recovery = |earlier: &Occurrence| {
             fault.overlays(earlier) && earlier.healed_s.is_none_or(|at_s| at_s + DECIDING_S > ends.limit_s)
@@ -127,12 +132,15 @@ fn figures(
     (leader_before, elect): (Option<(u64, u64)>, Elect),
     earlier: Earlier<'_>,
 ) -> Failover {
-    let start = fault.injected_s;
     let baseline = baseline(run, service, fault.asked_s, earlier.last);
     // Whatever begins after the next fault is attributed to that one.
     let seen_s = next_asked_s.unwrap_or(f64::INFINITY);
     let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
     let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
+    let start = noticed_s(service, fault, seen_s, &quiet)
+        .filter(|_| run.release().is_none())
+        .unwrap_or(fault.injected_s);
+    let limit_s = limit_s.max(start);
 
     // The first good second without a distinguishable outage. A second can be good as a whole, and contain one
     // nevertheless.
@@ -176,28 +184,48 @@ fn figures(
     }
     let at_fault_to_s = good_s.unwrap_or(limit_s).max(start + AT_FAULT_S).min(seen_s).max(fault.asked_s);
     let at_fault = Window { from_s: fault.asked_s, to_s: at_fault_to_s, seen_s };
-    let unavailable = Unavailable::worst(service, (at_fault, Begun::Rest), &quiet);
+    let worst = Unavailable::worst(service, (at_fault, Begun::Rest), &quiet);
     // An outage that is distinguishable in the whole time need not be so within a single second.
-    let recovered_s = match unavailable.is_distinguishable() {
+    let recovered_s = match worst.is_distinguishable() {
         Some(false) => good_s,
-        Some(true) | None => good_s.and_then(|good| good_from(good.max(unavailable.stretch.next_answer_s))),
+        Some(true) | None => good_s.and_then(|good| good_from(good.max(worst.stretch.next_answer_s))),
     };
 
     let healed_s = recovered_s.zip(fault.healed_s).map(|(recovered, healed)| recovered.max(healed));
     let mut settled_s =
         healed_s.and_then(|healed_s| good_after_losses(good_from(healed_s)?, healed_s + AFTERMATH_S));
-    let healing_from_s = at_fault_to_s.max(unavailable.stretch.next_answer_s);
+    let healing_from_s = at_fault_to_s.max(worst.stretch.next_answer_s);
     let healing = |settled_s: Option<f64>| {
         // A good second may contain a short outage, so include all of it.
         let to_s = settled_s.map_or(limit_s, |settled| settled + service::SECOND_S).min(seen_s);
         let window = Window { from_s: healing_from_s, to_s, seen_s };
-        (to_s > healing_from_s).then(|| measure(window))
+        (to_s > healing_from_s).then(|| Unavailable::worst(service, (window, Begun::Later), &quiet))
     };
     let healing = healing(settled_s);
     if let Some(healing) = healing.as_ref().filter(|healing| healing.is_distinguishable() != Some(false)) {
         settled_s = settled_s.and_then(|settled| good_from(settled.max(healing.stretch.next_answer_s)));
     }
     let until_s = settled_s.unwrap_or(limit_s);
+
+    // An outage that begins before there is a new leader is part of the failover.
+    let elected_s = fault.asked_s + elect.ms().unwrap_or(0.0) / 1e3;
+    let in_flight_s = baseline.map_or(0.0, |before| before.p99_ms / 1e3).max(IN_FLIGHT_S);
+    let evident_s = if start == fault.injected_s { fault.latest_s } else { start };
+    let onset_s = (evident_s.max(elected_s) + in_flight_s).max(start + AT_FAULT_S);
+    let unavailable = Unavailable::worst(service, (at_fault, Begun::By(onset_s)), &quiet);
+    // While one kind of request is down, every pause between the answers to others looks like an outage of all.
+    let ended_s = if unavailable.is_notable() { unavailable.stretch.to_s } else { fault.asked_s };
+    let later_s = onset_s.max(ended_s - ROUNDING_S);
+    let relapse = (at_fault_to_s > later_s)
+        .then(|| Unavailable::worst(service, (at_fault, Begun::After(later_s)), &quiet));
+    let apart = |later: Unavailable| {
+        if unavailable.is_notable() { later.without_due_before(run, ended_s) } else { later }
+    };
+    let (relapse, healing) = (relapse.map(apart), healing.map(apart));
+    let relapse = relapse.filter(|later| later.is_notable() || later.figure_ms() > unavailable.figure_ms());
+    let rank = |later: &Unavailable| (later.is_notable(), later.figure_ms());
+    let healing = relapse.into_iter().chain(healing).reduce(|a, b| if rank(&a) > rank(&b) { a } else { b });
+
     let healed_in_time_s = fault.healed_s.filter(|&healed| healed < limit_s);
     // Too few operations followed, or there was nothing to compare them with.
     let is_open = |from_s: f64| {
@@ -245,11 +273,12 @@ fn figures(
         healed_s: fault.healed_s,
         leader_before,
         elect,
+        detected_s: None,
         unavailable,
         healing,
         unavailable_by_operation: service
             .kinds()
-            .map(|kind| (kind, Unavailable::of(service, Some(kind), (at_fault, Begun::Rest), &quiet)))
+            .map(|kind| (kind, Unavailable::of(service, Some(kind), (at_fault, Begun::By(onset_s)), &quiet)))
             .collect(),
         longest_gap: service.longest_gap(fault.asked_s, charged_s),
         mean_gap_ms: baseline.and_then(|b| service.mean_gap_ms((b.from_s, b.to_s))),
@@ -261,12 +290,22 @@ fn figures(
             Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
         }),
         settled_s,
-        lost_work: service.lost_between(start, lost_until_s),
+        lost_work: service
+            .lost_between(if run.release().is_none() { fault.asked_s } else { start }, lost_until_s),
         caught_up_ms: None,
         baseline,
         until_s,
         cut_off: service.cut_off && settled_s.is_none() && limit_s >= service.end_s,
     }
+}
+
+/// When an outage had become longer than noise, if that was before any other evidence of the fault.
+fn noticed_s(service: &Service<'_>, fault: &Occurrence, seen_s: f64, quiet: &[(f64, f64)]) -> Option<f64> {
+    let to_s = fault.latest_s.max(fault.asked_s + AT_FAULT_S).min(seen_s);
+    let window = Window { from_s: fault.asked_s, to_s, seen_s };
+    let outage = Unavailable::worst(service, (window, Begun::Rest), quiet);
+    let noise = outage.noise.filter(|_| outage.is_distinguishable() == Some(true))?;
+    Some(outage.stretch.from_s + noise.threshold_ms() / 1e3).filter(|at_s| *at_s < fault.latest_s)
 }
 
 /// Service in the last five seconds before the fault was asked for, without warm-up and without what an earlier

@@ -59,7 +59,7 @@ fn first_after(applied: &[Applied], at_s: f64) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::{SyntheticRun, fault_event};
+    use evaluation_synthetic::{SyntheticRun, fault_event};
     use loadgen_record::EventKind;
 
     use super::*;

@@ -101,7 +101,7 @@ impl Disturbances {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
     use crate::failover::analyse;

@@ -1,19 +1,18 @@
 //! The figures of every fault, defined here and nowhere else.
 //!
-//! Times are seconds since the first stage began. *elect* and *recover* count from when the fault had *happened* (the
-//! process was gone), and not from when it was requested. Its effects may already show in the few milliseconds between
-//! the two. So the time of the request decides who led before, and from when on *unavailable* counts. A fault of several
-//! nodes begins with the first of them.
+//! Times are seconds since the first stage began. A fault takes effect at some instant between its request and the first
+//! evidence of its effect, so whatever is timed from it has two bounds. The time of the request decides who led before, and
+//! from when on outages and lost work count. A fault of several nodes begins with the first of them.
 //!
 //! A fault is observed from its beginning until it is healed and the cluster has recovered from the healing too
-//! ([`Failover::settled_s`]), or until the next fault or the end of the load. Outages before service is good, and
-//! stays so until the fault is healed, were *at the fault*. Later ones, up to the end of the second in which it settled,
-//! belong to the *healing*. Every figure is that of the worst kind of operation.
+//! ([`Failover::settled_s`]), or until the next fault or the end of the load. Its *downtime* is the outage that begins with it,
+//! also if only one kind of operation has it. The longest of the *later* ones is kept apart.
 
 mod analysis;
 mod answers;
 mod catch_up;
 mod disturbance;
+mod instant;
 mod kind;
 mod noise;
 mod occurrence;
@@ -57,23 +56,22 @@ pub struct Failover {
     pub nodes: Vec<u64>,
     /// When it was requested, s.
     pub asked_s: f64,
-    /// When it had happened, s. *elect* and *recover* are counted from here.
+    /// The first evidence of its effect, s, at the latest the confirmation of the driver.
     pub injected_s: f64,
     /// When the last of these nodes served again, s; `None` if it never did.
     pub healed_s: Option<f64>,
     /// The leader and its term when the fault was requested.
     pub leader_before: Option<(u64, u64)>,
-    /// *elect*: from the fault to the first leader of a higher term; 0 if it was seen before the fault was
-    /// known to have happened.
+    /// *elect*: from the request of the fault to the first leader of a higher term. See [`Self::elect_ms`] for both bounds.
     pub elect: Elect,
-    /// *unavailable*, at the fault: the longest time in which users waited for a kind of operation and none of them was
-    /// answered, from the fault until service was good.
+    /// When another node was first seen without a leader before that election, s.
+    pub detected_s: Option<f64>,
+    /// *unavailable*, the downtime: the time that began with the fault, in which users waited for a kind of operation and none
+    /// of them was answered.
     pub unavailable: Unavailable,
-    /// The same from then until the end of the second in which it settled. `None` if service did not become good again
-    /// after the
-    /// fault, or if another fault followed at once.
+    /// The longest later outage, until the end of the second in which it settled. `None` if there was no time for one.
     pub healing: Option<Unavailable>,
-    /// *unavailable* at the fault for each kind of operation in the load, counting only users who requested it.
+    /// The downtime for each kind of operation in the load, counting only users who requested it.
     pub unavailable_by_operation: BTreeMap<OperationId, Unavailable>,
     /// The longest gap between two answers that overlaps the fault, with or without requests in it.
     pub longest_gap: Gap,
@@ -147,19 +145,69 @@ impl Failover {
         }
     }
 
-    /// Both possible outages: the one at the fault, and the one at the healing.
+    /// How long before `injected_s` it may have taken effect, ms.
+    pub fn uncertainty_ms(&self) -> f64 {
+        (self.injected_s - self.asked_s).max(0.0) * 1e3
+    }
+
+    /// The lower and the upper bound of *elect*, ms; `None` if nobody was elected, or nobody had to be.
+    pub fn elect_ms(&self) -> Option<(f64, f64)> {
+        self.elect.ms().map(|ms| ((ms - self.uncertainty_ms()).max(0.0), ms))
+    }
+
+    /// When the new leader was first seen, s.
+    pub fn elected_s(&self) -> Option<f64> {
+        self.elect.ms().map(|ms| self.asked_s + ms / 1e3)
+    }
+
+    /// The lower and the upper bound of *recover*, ms. Both are 0 if users noticed nothing.
+    pub fn recover_ms(&self) -> Option<(f64, f64)> {
+        let ms = self.recover.ms()?;
+        let was_noticed = ms > 0.0 || self.unavailable.is_distinguishable() == Some(true);
+        Some((ms, if was_noticed { ms + self.uncertainty_ms() } else { ms }))
+    }
+
+    /// The parts of a failover, in order, as far as they were seen. Empty without an election.
+    pub fn phases(&self) -> Vec<Phase> {
+        let Some(elected_s) = self.elected_s() else { return Vec::new() };
+        let phase = |part, from_s: f64, to_s: f64, uncertainty_ms: f64| {
+            let most_ms = (to_s - from_s) * 1e3;
+            Phase { part, from_s, to_s, ms: ((most_ms - uncertainty_ms).max(0.0), most_ms) }
+        };
+        let mut phases = match self.detected_s {
+            Some(detected_s) => vec![
+                phase(PhaseKind::Detection, self.asked_s, detected_s, self.uncertainty_ms()),
+                phase(PhaseKind::Election, detected_s, elected_s, 0.0),
+            ],
+            None => {
+                vec![phase(PhaseKind::DetectionAndElection, self.asked_s, elected_s, self.uncertainty_ms())]
+            }
+        };
+        let Stretch { from_s, to_s, open_ended, .. } = self.unavailable.stretch;
+        if from_s < elected_s && elected_s < to_s && !open_ended {
+            phases.push(phase(PhaseKind::Return, elected_s, to_s, 0.0));
+        }
+        phases
+    }
+
+    /// The longest later outage, unless it is within noise.
+    pub fn later_outage(&self) -> Option<&Unavailable> {
+        self.healing.as_ref().filter(|outage| outage.is_notable())
+    }
+
+    /// Both possible outages: the downtime, and the later one.
     pub fn stretches(&self) -> impl Iterator<Item = &Unavailable> {
         std::iter::once(&self.unavailable).chain(&self.healing)
     }
 
-    /// The outage that reports show: the one at the fault, unless only the one at the healing is distinguishable from
+    /// The downtime, unless only the later outage is distinguishable from
     /// noise.
     pub fn main_stretch(&self) -> &Unavailable {
         let is_told = |u: &&Unavailable| u.is_distinguishable() == Some(true);
         self.stretches().find(is_told).unwrap_or(&self.unavailable)
     }
 
-    /// Whether an outage of this fault is the one at the healing.
+    /// Whether an outage of this fault is the later one.
     pub fn is_at_healing(&self, stretch: &Unavailable) -> bool {
         self.healing.as_ref().is_some_and(|healing| std::ptr::eq(healing, stretch))
     }
@@ -172,7 +220,7 @@ impl Failover {
 
     /// One of the four figures, in ms, or a number of operations; infinite if it did not end, and `None` if the fault
     /// does not have
-    /// it. *unavailable* is the lower bound at the fault.
+    /// it. *elect* is the upper bound; *unavailable* and *recover* are the lower ones.
     pub fn figure(&self, figure: FailoverFigure) -> Option<f64> {
         match figure {
             FailoverFigure::Elect if self.elect == Elect::NotLeader => None,
@@ -188,6 +236,54 @@ impl Failover {
     }
 }
 
+/// A part of a failover.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Phase {
+    /// Which one.
+    pub part: PhaseKind,
+    /// Its beginning, s. The first one begins with the request of the fault.
+    pub from_s: f64,
+    /// Its end, s.
+    pub to_s: f64,
+    /// The lower and the upper bound of its length, ms.
+    pub ms: (f64, f64),
+}
+
+/// What a failover consists of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PhaseKind {
+    /// Until another node has no leader.
+    Detection,
+    /// From then until there is a new leader.
+    Election,
+    /// Both, if no node was seen without a leader.
+    DetectionAndElection,
+    /// From then until the end of the downtime.
+    Return,
+}
+
+impl PhaseKind {
+    /// Its name for people.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Detection => "detection",
+            Self::Election => "election",
+            Self::DetectionAndElection => "detection and election",
+            Self::Return => "clients' return",
+        }
+    }
+
+    /// Its name in tables for scripts.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Detection => "detection",
+            Self::Election => "election",
+            Self::DetectionAndElection => "detection_and_election",
+            Self::Return => "clients_return",
+        }
+    }
+}
+
 /// The time from a fault to a new leader.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Elect {
@@ -197,7 +293,7 @@ pub enum Elect {
     Never,
     /// A leader of a higher term was seen.
     After {
-        /// How long after the fault, ms.
+        /// How long after the request of the fault, ms. This is the upper bound.
         ms: f64,
         /// The node that was elected.
         node: u64,

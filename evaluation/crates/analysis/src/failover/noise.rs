@@ -77,6 +77,13 @@ impl Noise {
         (ONE_IN / (self.times as f64 + 1.0)).cbrt().max(1.0)
     }
 
+    /// How long an outage has to last to be distinguishable, ms.
+    pub(super) fn threshold_ms(&self) -> f64 {
+        self.worst.at_most_ms().unwrap_or(f64::INFINITY)
+            * self.chance()
+            * (self.of_s / self.length_s).max(1.0)
+    }
+
     /// Whether an outage is longer than [chance](Self::chance) explains. `None` if that is unknown: the judged interval
     /// was longer
     /// than these, which may explain the difference; or the worst outage was still in progress when the fault was
@@ -96,7 +103,7 @@ impl Noise {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::Noise as Draw;
+    use evaluation_synthetic::Noise as Draw;
 
     use super::*;
     use crate::downtime::Demand;

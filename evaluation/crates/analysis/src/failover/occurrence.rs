@@ -14,7 +14,10 @@ pub(super) struct Occurrence {
     pub name: String,
     pub nodes: Vec<u64>,
     pub asked_s: f64,
+    /// When it had taken effect, s. Without evidence, a command counts from its start.
     pub injected_s: f64,
+    /// The same, but a command counts until its end.
+    pub latest_s: f64,
     /// When the first of its nodes began to be healed, s.
     pub healing_s: Option<f64>,
     pub healed_s: Option<f64>,
@@ -46,6 +49,7 @@ impl Occurrence {
                         nodes: vec![event.node],
                         asked_s: event.invoked_s,
                         injected_s: event.completed_s,
+                        latest_s: event.completed_s,
                         healing_s: None,
                         healed_s: None,
                         healed: BTreeSet::new(),

@@ -70,7 +70,7 @@ impl<'a> Part<'a> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::{SyntheticRun, fault_event, leader, stage};
+    use evaluation_synthetic::{SyntheticRun, fault_event, leader, stage};
     use loadgen_record::EventKind;
     use proptest::prelude::*;
 

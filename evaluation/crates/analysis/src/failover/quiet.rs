@@ -60,7 +60,7 @@ fn without(whole: (f64, f64), others: &[(f64, f64)]) -> Vec<(f64, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::stage;
+    use evaluation_synthetic::stage;
 
     use super::*;
 

@@ -122,7 +122,7 @@ fn are_larger(these: &[f64], others: &[f64], times: f64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::Noise;
+    use evaluation_synthetic::Noise;
 
     use super::*;
 

@@ -32,9 +32,9 @@ pub struct Baseline {
     pub from_s: f64,
     /// When the measurement ended, s.
     pub to_s: f64,
-    /// Answered operations per second, of those that were due and ended in this time.
+    /// The successes that arrived in this time, per second.
     pub goodput: f64,
-    /// The p99 of their latency, ms.
+    /// The p99 latency of the operations that were due and succeeded in this time, ms.
     pub p99_ms: f64,
 }
 
@@ -217,7 +217,8 @@ impl<'a> Service<'a> {
     pub(super) fn baseline(&self, from_s: f64, to_s: f64) -> Option<Baseline> {
         let waits = self.waits_within(from_s, to_s).all;
         let p99_ms = waits.p99_ms()?;
-        Some(Baseline { from_s, to_s, goodput: waits.answered().len() as f64 / (to_s - from_s), p99_ms })
+        let goodput = count_between(self.successes.rows(), from_s, to_s) as f64 / (to_s - from_s);
+        Some(Baseline { from_s, to_s, goodput, p99_ms })
     }
 
     /// The beginning of the first second that is as good as `before` and lies between `from_s` and `limit_s`, in steps

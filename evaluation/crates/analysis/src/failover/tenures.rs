@@ -47,7 +47,7 @@ impl Tenures {
         let elected =
             later.iter().take_while(|one| one.0 <= limit_s).find(|one| one.2 > old_term || old_term == 0);
         elected.map_or(Elect::Never, |&(at_s, node, term)| Elect::After {
-            ms: (at_s - fault.injected_s).max(0.0) * 1e3,
+            ms: (at_s - fault.asked_s) * 1e3,
             node,
             term,
         })

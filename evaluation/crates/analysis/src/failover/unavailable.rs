@@ -1,9 +1,13 @@
 //! *unavailable*: the longest outage in some time, and whether it is distinguishable from noise. Pure.
 
-use loadgen_scenario::OperationId;
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{noise::Noise, service::Service};
 use crate::downtime::{Stretch, Stretches};
+
+/// After an outage of everything, one kind of operation may wait longer by this share without being named.
+const SLOWEST_KIND: f64 = 0.05;
 
 /// The time in which the longest outage is searched for, s.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -27,23 +31,43 @@ pub struct Unavailable {
     pub operation: Option<OperationId>,
 }
 
-/// What counts of an outage that was in progress when a window begins.
+/// Which outages of a window count.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Begun {
-    /// All of it.
+    /// All, and all of one that was in progress when the window began.
     Whole,
-    /// The rest, because a fault is injected then.
+    /// The same, to be reported and not to decide whether service is good.
+    Later,
+    /// Only the rest of that one, because a fault is injected then.
     Rest,
+    /// The same, but only those whose last answer came by this time, s. For a rare kind of operation,
+    /// that includes the wait of its first request after the fault, however late it comes.
+    By(f64),
+    /// The others.
+    After(f64),
 }
 
 impl Window {
     fn longest(self, stretches: &Stretches, begun: Begun) -> Stretch {
         let Self { from_s, to_s, seen_s } = self;
         let longest = match begun {
-            Begun::Whole => stretches.longest(from_s, to_s, seen_s),
+            Begun::Whole | Begun::Later => stretches.longest(from_s, to_s, seen_s),
             Begun::Rest => stretches.longest_after(from_s, to_s, seen_s),
+            Begun::By(at_s) => {
+                stretches.longest_after(from_s, to_s.min(stretches.first_after_answer(at_s)), seen_s)
+            }
+            Begun::After(at_s) => stretches.longest(stretches.first_after_answer(at_s), to_s, seen_s),
         };
         longest.unwrap_or_else(|| Stretch::nothing(from_s))
+    }
+
+    /// How long an outage has to begin in, s.
+    fn length_s(self, begun: Begun) -> f64 {
+        match begun {
+            Begun::Whole | Begun::Later | Begun::Rest => self.to_s - self.from_s,
+            Begun::By(at_s) => self.to_s.min(at_s) - self.from_s,
+            Begun::After(at_s) => self.to_s - at_s,
+        }
     }
 }
 
@@ -56,7 +80,7 @@ impl Unavailable {
         quiet: &[(f64, f64)],
     ) -> Self {
         let stretches = service.stretches(operation);
-        let noise = Noise::of(stretches, quiet, window.to_s - window.from_s);
+        let noise = Noise::of(stretches, quiet, window.length_s(begun));
         Self { stretch: window.longest(stretches, begun), noise, operation }
     }
 
@@ -75,8 +99,16 @@ impl Unavailable {
             .map(|kind| (kind, length(&window.longest(service.stretches(Some(kind)), begun))));
         let mut longer: Vec<(OperationId, f64)> = each.filter(|kind| kind.1 > length(&all.stretch)).collect();
         longer.sort_by(|a, b| b.1.total_cmp(&a.1));
-        let longer = longer.into_iter().map(|(kind, _)| {
+        let longer = longer.into_iter().filter_map(|(kind, length_s)| {
             let one = Self::of(service, Some(kind), (window, begun), quiet);
+            // After an outage of everything, the slowest kind is the last to be answered. That is no outage of its own.
+            let usual_ms = one.noise.map_or(0.0, |noise| noise.worst.at_least_ms());
+            let excess_s = length_s - length(&all.stretch);
+            let is_of_all =
+                excess_s * 1e3 <= usual_ms || (excess_s < SLOWEST_KIND * length_s && all.is_notable());
+            if is_of_all && !matches!(begun, Begun::Whole | Begun::Rest) {
+                return None;
+            }
             // The last answer to a rare kind may be long ago, but a time in which nobody asked is no outage.
             let narrow = |stretch| service.between_answers(stretch);
             let noise = one.noise.map(|noise| Noise {
@@ -84,7 +116,12 @@ impl Unavailable {
                 worst: narrow(noise.worst),
                 ..noise
             });
-            Self { stretch: narrow(one.stretch), noise: noise.or(all.noise), ..one }
+            let narrowed = Self { stretch: narrow(one.stretch), noise: noise.or(all.noise), ..one };
+            // If this kind really was down, answers to others say nothing of when that began and ended.
+            let last_answer_s =
+                one.stretch.last_answer_s.max(window.from_s.min(narrowed.stretch.last_answer_s));
+            let own = Self { stretch: Stretch { last_answer_s, ..one.stretch }, ..narrowed };
+            Some(if narrowed.is_distinguishable() == Some(true) { own } else { narrowed })
         });
         let mut longest_first = longer.chain([all]);
         let longest = longest_first.next().unwrap_or(all);
@@ -94,6 +131,32 @@ impl Unavailable {
             }
             Some(true) | None => longest,
         }
+    }
+
+    /// The same without the time in which only requests waited that were due before `at_s`. After an outage, some are still
+    /// being retried, and that is no further outage.
+    pub(super) fn without_due_before(self, run: &RunDirectory, at_s: f64) -> Self {
+        let Stretch { from_s, to_s, open_ended, .. } = self.stretch;
+        if open_ended || !self.is_notable() {
+            return self;
+        }
+        let waited = |one: &Operation| {
+            self.operation.is_none_or(|kind| kind == one.kind)
+                && (one.outcome != OutcomeKind::Ok || one.done_s().is_none_or(|done_s| done_s > from_s))
+        };
+        let first_s = run.rows().due_between(at_s, to_s).iter().find(waited).map_or(to_s, |one| one.due_s());
+        Self { stretch: Stretch { from_s: from_s.max(first_s), ..self.stretch }, ..self }
+    }
+
+    /// The upper bound of the longest outage without a fault, ms.
+    #[doc(hidden)]
+    pub fn noise_ms(&self) -> Option<f64> {
+        self.noise.map(|noise| noise.worst.at_most_ms().unwrap_or(noise.worst.at_least_ms()))
+    }
+
+    /// Whether users waited, and that is not known to be noise.
+    pub fn is_notable(&self) -> bool {
+        self.is_distinguishable() != Some(false) && !self.nobody_waited()
     }
 
     /// Whether no user waited, usually because there were no requests.

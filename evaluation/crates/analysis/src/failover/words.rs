@@ -44,9 +44,54 @@ pub fn elect(fault: &Failover) -> String {
         Elect::NotLeader if fault.leader_before.is_none() => "no leader is known".to_owned(),
         Elect::NotLeader => "not the leader".to_owned(),
         Elect::Never => "no new leader".to_owned(),
-        Elect::After { ms, node, term: 0 } => format!("{} ({})", time(ms), fault.label(node)),
-        Elect::After { ms, node, term } => format!("{} ({}, term {term})", time(ms), fault.label(node)),
+        Elect::After { node, term: 0, .. } => format!("{} ({})", bounds(fault.elect_ms()), fault.label(node)),
+        Elect::After { node, term, .. } => {
+            format!("{} ({}, term {term})", bounds(fault.elect_ms()), fault.label(node))
+        }
     }
+}
+
+/// A time between two bounds: `4.1 to 6.4 ms`.
+pub fn bounds(ms: Option<(f64, f64)>) -> String {
+    ms.map_or_else(|| "–".to_owned(), |(least, most)| times(least, most))
+}
+
+/// What the downtime is to be compared with: `noise 3.1 ms`, `within noise of 19 ms`.
+pub fn beside_noise(stretch: &Unavailable) -> String {
+    let Some((noise, worst)) = stretch.noise.zip(stretch.noise_ms().map(time)) else {
+        return "no baseline".to_owned();
+    };
+    match stretch.is_distinguishable() {
+        Some(false) if exceeded_baseline_ms(stretch).is_some() => {
+            format!("may be chance: {worst} without a fault")
+        }
+        Some(false) => format!("within noise: {worst} without a fault"),
+        None if noise.ongoing => format!("began {worst} before the fault"),
+        Some(true) | None => format!("noise: {worst} without a fault"),
+    }
+}
+
+/// The kind of operation that alone has an outage, to follow its length: ` for grant requests`.
+pub fn only_for(stretch: &Unavailable, names: OperationNames) -> String {
+    stretch.operation.map(|kind| format!(" for {} requests", names.of(kind))).unwrap_or_default()
+}
+
+/// If the downtime is that of one kind of operation, the longest of another kind: `grant requests waited 911 ms`. `None` if
+/// that is not above noise.
+pub fn other_kind(fault: &Failover, names: OperationNames) -> Option<String> {
+    let named = fault.unavailable.operation?;
+    let others = fault
+        .unavailable_by_operation
+        .iter()
+        .filter(|(kind, one)| **kind != named && one.is_distinguishable() == Some(true));
+    let (kind, longest) = others.max_by(|a, b| a.1.figure_ms().total_cmp(&b.1.figure_ms()))?;
+    Some(format!("{} requests waited {}", names.of(*kind), unavailable(longest)))
+}
+
+/// A later outage with its time: `later outage of 1.5 s for grant requests, 2.0 s after the fault`.
+pub fn later(fault: &Failover, outage: &Unavailable, names: OperationNames) -> String {
+    let after = time((outage.stretch.from_s - fault.asked_s) * 1e3);
+    format!("later outage of {}{}, {after} after the fault", unavailable(outage), only_for(outage, names))
 }
 
 /// *unavailable* in words: `352 to 354 ms`, or `nobody waited`.
@@ -119,7 +164,7 @@ pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
 /// *recover* in words.
 pub fn recover(fault: &Failover) -> String {
     match fault.recover {
-        Recover::After { ms } => time(ms),
+        Recover::After { .. } => bounds(fault.recover_ms()),
         Recover::Never => "not recovered".to_owned(),
         Recover::Undecided { .. } => "undecided".to_owned(),
     }

@@ -102,7 +102,7 @@ fn lacks_answers(finding: &Finding) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
 

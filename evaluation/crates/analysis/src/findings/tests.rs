@@ -1,4 +1,5 @@
-use evaluation_run::{Operation, synthetic::SyntheticRun};
+use evaluation_run::Operation;
+use evaluation_synthetic::SyntheticRun;
 use loadgen_record::evidence::finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED};
 use loadgen_record::{
     FIRST_DATABASE,
@@ -147,7 +148,7 @@ fn the_cause_of_an_interruption_decides_and_its_words_do_not() {
 fn a_crash_that_an_earlier_release_recorded_keeps_its_reason() {
     let (run, records) = SyntheticRun::leader_kill().run_and_records();
     let folder = tempfile::tempdir().unwrap();
-    evaluation_run::synthetic::write(folder.path(), &run, &records);
+    evaluation_synthetic::write(folder.path(), &run, &records);
     let rows = "node,symptom,detail\n2,crashed,n2 exited unexpectedly: bad checksum\n";
     std::fs::write(folder.path().join("problems.csv"), rows).unwrap();
     let run = RunDirectory::open(folder.path()).unwrap();
@@ -165,7 +166,7 @@ fn checks_that_lack_the_same_are_a_finding_each_and_one_reason() {
 
 #[test]
 fn a_request_that_stays_unanswered_while_a_busy_machine_stalls_is_in_doubt() {
-    use evaluation_run::synthetic::machine::{always, stall};
+    use evaluation_synthetic::machine::{always, stall};
     use loadgen_record::{
         MachineMetric,
         trials::{State, TrialRecord},

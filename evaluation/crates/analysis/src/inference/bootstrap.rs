@@ -44,7 +44,8 @@ pub fn quantile_ratio(
     Some(Estimate { value, low: at(tail)?, high: at(1.0 - tail)?, p })
 }
 
-/// The quantile `q` (0 to 1) of all measurements together, estimated by resampling. `None` if there are none.
+/// The quantile `q` (0 to 1) of all measurements together, estimated by resampling. `None` if there are none. It has no interval
+/// if they are so few that the true quantile may well lie outside all of them: below 6 for the median, and 299 for the p99.
 pub fn quantile(runs: &[Vec<f64>], q: f64, resamples: usize, random: &mut impl Rng) -> Option<Interval> {
     let at = |pool: &mut [f64]| {
         let rank = nearest_rank(pool.len(), q)?;
@@ -52,6 +53,10 @@ pub fn quantile(runs: &[Vec<f64>], q: f64, resamples: usize, random: &mut impl R
     };
     let mut pool = runs.concat();
     let value = at(&mut pool)?;
+    let count = pool.len() as f64;
+    if q.powf(count) + (1.0 - q).powf(count) > 1.0 - CONFIDENCE {
+        return Some(Interval { value, bounds: None });
+    }
     let mut drawn = Vec::with_capacity(resamples);
     for _ in 0..resamples {
         pool.clear();
@@ -78,7 +83,7 @@ fn resample(runs: &[Vec<f64>], pool: &mut Vec<f64>, random: &mut impl Rng) {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::Noise;
+    use evaluation_synthetic::Noise;
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 

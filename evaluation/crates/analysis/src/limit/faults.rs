@@ -45,7 +45,7 @@ impl Delays<'_> {
         if self.stalls.is_empty() {
             return fault.lost_work as f64;
         }
-        let during = self.run.rows().due_between(fault.injected_s, fault.until_s + RECOVERED_S);
+        let during = self.run.rows().due_between(fault.asked_s, fault.until_s + RECOVERED_S);
         let stalled =
             during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.discount(o).is_none());
         fault.lost_work.saturating_sub(stalled.count() as u64) as f64
@@ -177,7 +177,7 @@ pub(super) fn quantile_of_faults(
     let next_above = seen.iter().filter(|seen| seen.value.least >= least);
     let that_one = next_above.min_by(|a, b| a.value.least.total_cmp(&b.value.least));
     if that_one.is_some_and(|seen| seen.at_healing) {
-        shown.push_str(", during healing");
+        shown.push_str(", in a later outage");
     }
     shown.push_str(&format!(", over {samples} faults"));
     if undecided > 0 {
@@ -190,7 +190,7 @@ pub(super) fn quantile_of_faults(
 struct Seen {
     value: Range,
     shown: String,
-    /// Whether this is the outage at the healing, not the one at the fault.
+    /// Whether this is a later outage, not the downtime.
     at_healing: bool,
 }
 
@@ -216,16 +216,25 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         return (!is_undecided(fault, figure)).then(|| unavailable(delays, fault));
     }
     let (lateness, value) = (delays.generator, fault.figure(figure)?);
-    let stalled_ms = delays.stalled_ms(fault.injected_s, fault.injected_s + value / 1e3);
-    let value = match figure {
+    // The instant of the fault is only known between two bounds, and so is every time that counts from it.
+    let (least, most) = match figure {
+        FailoverFigure::Elect => fault.elect_ms(),
+        FailoverFigure::Recover => fault.recover_ms(),
+        FailoverFigure::Unavailable | FailoverFigure::LostWork => None,
+    }
+    .unwrap_or((value, value));
+    let stalled_ms = delays.stalled_ms(fault.injected_s, fault.injected_s + least / 1e3);
+    let [value, most] = [least, most].map(|ms| match figure {
         FailoverFigure::LostWork => delays.lost_work(fault),
-        _ => (value - stalled_ms).max(0.0),
-    };
+        _ => (ms - stalled_ms).max(0.0),
+    });
+    // The first releases counted from the confirmation.
+    let most = if delays.run.release().is_some() { value } else { most };
     let shown = match figure {
         FailoverFigure::Elect if value.is_infinite() => "no new leader was elected".to_owned(),
         FailoverFigure::Recover if value.is_infinite() => "not recovered".to_owned(),
         FailoverFigure::LostWork => format!("{value} operations"),
-        FailoverFigure::Elect | FailoverFigure::Unavailable | FailoverFigure::Recover => time(value),
+        FailoverFigure::Elect | FailoverFigure::Unavailable | FailoverFigure::Recover => times(value, most),
     };
     let late_ms = match figure {
         FailoverFigure::Recover => {
@@ -234,11 +243,11 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         // These figures do not depend on operations.
         FailoverFigure::Elect | FailoverFigure::Unavailable | FailoverFigure::LostWork => 0.0,
     };
-    let most = if figure == FailoverFigure::Recover { value + lateness.apart_ms } else { value };
+    let most = if figure == FailoverFigure::Recover { most + lateness.apart_ms } else { most };
     Some(Seen { value: Range::between(value, most).sent_late(late_ms), shown, at_healing: false })
 }
 
-/// *unavailable* of a fault: its longest outage of any kind of operation, at the fault or at the healing.
+/// *unavailable* of a fault: its downtime or a later outage, whichever is the longest for any kind of operation.
 fn unavailable(delays: Delays<'_>, fault: &Failover) -> Seen {
     let lateness = delays.generator;
     let stalled_ms = |outage: &Unavailable| delays.stalled_ms(outage.stretch.from_s, outage.stretch.to_s);
@@ -269,7 +278,7 @@ fn unavailable(delays: Delays<'_>, fault: &Failover) -> Seen {
         shown.push_str(&format!(", for {}", delays.run.scenario.operation_name(kind)));
     }
     if at_healing {
-        shown.push_str(", during healing");
+        shown.push_str(", in a later outage");
     }
     let late_ms = match longest.operation {
         None => {

@@ -107,7 +107,7 @@ impl Observed<'_> {
         Some(match (figure, self.fault.elect, self.recovered_s) {
             (FailoverFigure::Elect, Elect::NotLeader, _) => return None,
             (FailoverFigure::Elect, Elect::Never, _) => unfinished(since_ms(end_s)),
-            (FailoverFigure::Elect, Elect::After { ms, .. }, _) => Range::of(ms),
+            (FailoverFigure::Elect, Elect::After { .. }, _) => Range::of(self.fault.elect_ms()?.0),
             (FailoverFigure::Unavailable, ..) if self.gap.open_ended => unfinished(self.gap.ms()),
             (FailoverFigure::Unavailable, ..) => Range::of(self.gap.ms()),
             (FailoverFigure::Recover, _, None) => unfinished(since_ms(end_s - 1.0)),

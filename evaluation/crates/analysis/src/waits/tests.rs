@@ -1,9 +1,7 @@
-use evaluation_run::{
-    LogLine,
-    synthetic::{
-        leader,
-        machine::{always, plan, plan_with_fault, stall},
-    },
+use evaluation_run::LogLine;
+use evaluation_synthetic::{
+    leader,
+    machine::{always, plan, plan_with_fault, stall},
 };
 use loadgen_record::StageSample;
 

@@ -1,6 +1,6 @@
 //! Whatever a real directory answers is right.
 
-use evaluation_run::synthetic::generated::{self, HistoryPlan};
+use evaluation_synthetic::generated::{self, HistoryPlan};
 
 use super::*;
 

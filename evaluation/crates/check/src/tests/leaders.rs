@@ -1,6 +1,6 @@
 //! What was seen of leaders.
 
-use evaluation_run::synthetic::leader;
+use evaluation_synthetic::leader;
 use loadgen_record::NodeSample;
 
 use super::*;

@@ -13,7 +13,7 @@ mod stale_reads;
 mod stories;
 mod transfers;
 
-use evaluation_run::synthetic::{SyntheticRun, manifest, node_state, scenario, stage};
+use evaluation_synthetic::{SyntheticRun, manifest, node_state, scenario, stage};
 use loadgen_record::{
     GrantState, HistoryCount, HistoryRecord, ImageState, InboxState, Outcome, Reply, Social,
 };

@@ -20,7 +20,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct Figures {
     pub(super) duration_s: f64,
-    /// Successful requests per second.
+    /// Successes that arrived, per second.
     pub(super) throughput: f64,
     pub(super) ok_ratio: Option<f64>,
     /// Requests that were not sent because of `max_in_flight`.
@@ -40,16 +40,14 @@ pub(super) struct Figures {
 
 impl Figures {
     pub(super) fn of(run: &mut RunDirectory, assessment: &Assessment) -> Self {
-        // The tallies include the warm-up, and limits do not.
-        let limits =
-            ["p50 > 0ms", "p99 > 0ms", "ok_ratio > 0"].map(|text| Limit::parse(text, 0, Default::default()));
+        // Limits decide the search, so these are their quantiles.
+        let limits = ["p50 > 0ms", "p99 > 0ms"].map(|text| Limit::parse(text, 0, Default::default()));
         let written =
             std::mem::replace(&mut run.scenario.pass.limits, limits.into_iter().flatten().collect());
         let measured = limit::evaluate(run, &assessment.failovers);
         run.scenario.pass.limits = written;
         let value = |place: usize| measured.get(place).and_then(|report| report.value);
 
-        let buckets = measured_buckets(run, assessment);
         let (from_s, to_s) = measured_span_s(run);
         let is_measured = |at_s: f64| at_s > from_s + 0.5 && at_s <= to_s + 0.5;
         let cpu = |metric| {
@@ -68,12 +66,12 @@ impl Figures {
         let medians =
             by_node.into_values().filter_map(|samples| Distribution::from_iter(samples).quantile(0.5));
         let nodes = medians.sum::<f64>() / run.manifest.machine.cores.max(1) as f64;
-        let ok: u64 = buckets.iter().map(|bucket| bucket.ok).sum();
+        let all = &assessment.load.all;
         Self {
             duration_s: to_s - from_s,
-            throughput: (Bucket::rate(ok) / buckets.len().max(1) as f64 * 100.0).round() / 100.0,
-            ok_ratio: value(2),
-            shed: buckets.iter().map(|bucket| bucket.shed).sum(),
+            throughput: (all.throughput * 100.0).round() / 100.0,
+            ok_ratio: all.due.success_rate(),
+            shed: all.due.shed,
             p50_ms: value(0),
             p99_ms: value(1),
             send_lag_p99_ms: assessment.total.send_errors.quantile_ms(0.99),

@@ -161,7 +161,7 @@ fn backlog(buckets: &[Bucket]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
 

@@ -164,7 +164,7 @@ fn fingerprint(program: &Path) -> anyhow::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::{scenario, stage};
+    use evaluation_synthetic::{scenario, stage};
     use loadgen_scenario::Combination;
 
     use super::*;

@@ -21,13 +21,13 @@ use super::{
 use crate::gate::unlike;
 
 /// Names of the files.
-mod file {
+pub(super) mod file {
     /// The report for people.
     pub(super) const HTML: &str = "experiment.html";
     /// The table for CI summaries.
     pub(super) const MARKDOWN: &str = "experiment.md";
     /// The figures of each combination.
-    pub(super) const FIGURES: &str = "experiment.csv";
+    pub(in super::super) const FIGURES: &str = "experiment.csv";
     /// The results of each combination under each load.
     pub(super) const LOAD: &str = "load.csv";
     /// The figures of each run.
@@ -107,11 +107,10 @@ fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
 }
 
 fn write(made: &Made, path: &Path) -> anyhow::Result<()> {
-    let lines: Vec<_> = made.rows.iter().map(|row| row.line.clone()).collect();
-    let figures = figure::experiment(&lines, made.caveat())?;
+    let figures = figure::experiment(&made.lines(), made.caveat())?;
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?;
-    folder.put(file::FIGURES, made.figures()?.as_bytes())?;
+    folder.put(file::FIGURES, made.figures().as_bytes())?;
     folder.put(file::LOAD, made.load()?.as_bytes())?;
     folder.put(file::RUNS, made.runs()?.as_bytes())?;
     folder.put(file::OUTAGES, made.outages()?.as_bytes())?;
@@ -126,7 +125,7 @@ mod tests {
     use std::{collections::BTreeMap, path::PathBuf};
 
     use evaluation_analysis::assessment::assess;
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
     use loadgen_scenario::Arrival;
 
     use super::*;
@@ -146,8 +145,7 @@ mod tests {
             measured,
             missing: 0,
         };
-        let lines: Vec<_> = made.rows.iter().map(|row| row.line.clone()).collect();
-        let figures = figure::experiment(&lines, made.caveat()).unwrap();
+        let figures = figure::experiment(&made.lines(), made.caveat()).unwrap();
         assert!(!figures.is_empty());
         assert_eq!(made.outages().unwrap().lines().count(), 1 + 20, "a head and twenty kills");
         for figure in &figures {

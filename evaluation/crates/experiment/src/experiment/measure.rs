@@ -2,44 +2,49 @@
 
 use std::{collections::BTreeMap, fmt, ops::Range, path::Path};
 
-use evaluation_analysis::{assessment::Tally, verdict::Verdict};
+use evaluation_analysis::{failover::Failover, load::Step, verdict::Verdict};
 use evaluation_report::{
     Made,
     ci::{self, Suite},
     figure::NodeTasks,
 };
 use evaluation_run::RunDirectory;
-use loadgen_record::NodeSample;
-use loadgen_scenario::{Arrival, Stage};
+use loadgen_record::{NodeSample, process_name};
 
 use crate::{
     gate::{Metric, Numbers},
     overlay::Facts,
 };
 
-/// The length of the steps in which a ramp is evaluated, s.
-const STEP_S: f64 = 5.0;
-/// Maximum number of steps of a ramp.
-const MAX_STEPS: f64 = 40.0;
-/// The cluster keeps up with a load if it answers this part of it.
-const KEEPS_UP: f64 = 0.95;
 /// The interval at which nodes are sampled, s.
 const SAMPLE_S: f64 = 1.0;
 
 /// A figure of which each run has one value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Quantity {
+    /// The highest throughput of any step of a load with several rates, per second.
+    Peak,
     /// A metric that is also compared between versions.
     Metric(Metric),
+    /// The median upper bound of the downtime after faults of this type, ms.
+    DowntimeAtMost(String),
+    /// The median of the noise beside it, ms.
+    Noise(String),
+    /// The longest later outage after them, ms.
+    LaterOutage(String),
+    /// The median latency of all requests, ms.
+    Median,
     /// The median latency of the request to which the user gave this name, ms.
     RequestMedian(&'static str),
-    /// How evenly sealing tasks are spread over the nodes: Jain's index, averaged over the seconds of the load.
+    /// Jain's index of the seals that each node completed.
     Evenness,
+    /// The share of the seals that this node completed, percent.
+    Share(u64),
     /// Messages between nodes for each election of a coordinator.
     ElectionMessages,
     /// The size of these messages, in bytes.
     ElectionBytes,
-    /// The highest offered load, operations a second, up to which the cluster keeps up.
+    /// The highest offered load that throughput keeps up with, per second.
     Knee,
 }
 
@@ -47,17 +52,19 @@ impl Quantity {
     pub(super) fn unit(&self) -> &'static str {
         match self {
             Self::Metric(metric) => metric.unit(),
-            Self::RequestMedian(_) => "ms",
+            Self::Median | Self::RequestMedian(_) => "ms",
+            Self::DowntimeAtMost(_) | Self::Noise(_) | Self::LaterOutage(_) => "ms",
+            Self::Share(_) => "%",
             Self::Evenness | Self::ElectionMessages => "",
             Self::ElectionBytes => "B",
-            Self::Knee => "/s",
+            Self::Peak | Self::Knee => "/s",
         }
     }
 
     /// The highest value that it can have.
     pub(super) fn most(&self) -> f64 {
         match self {
-            Self::Metric(Metric::Answered) => 100.0,
+            Self::Metric(Metric::Answered) | Self::Share(_) => 100.0,
             Self::Evenness => 1.0,
             _ => f64::INFINITY,
         }
@@ -69,25 +76,18 @@ impl fmt::Display for Quantity {
         match self {
             Self::Metric(metric) => write!(f, "{metric}"),
             Self::RequestMedian(name) => write!(f, "{name}.p50"),
+            Self::Peak => f.write_str("peak_throughput"),
+            Self::DowntimeAtMost(kind) => write!(f, "{kind}.unavailable_at_most.p50"),
+            Self::Noise(kind) => write!(f, "{kind}.noise.p50"),
+            Self::LaterOutage(kind) => write!(f, "{kind}.later_outage.max"),
+            Self::Median => f.write_str("p50"),
             Self::Evenness => f.write_str("evenness"),
+            Self::Share(node) => write!(f, "{}.share", process_name(*node)),
             Self::ElectionMessages => f.write_str("messages an election"),
             Self::ElectionBytes => f.write_str("bytes an election"),
             Self::Knee => f.write_str("knee"),
         }
     }
-}
-
-/// A part of the load with one rate.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Step {
-    /// Operations that were due, a second.
-    pub(super) offered: f64,
-    /// Those of them that were answered, a second.
-    pub(super) answered: f64,
-    /// The median of their latency, ms.
-    pub(super) p50_ms: Option<f64>,
-    /// The 99th percentile, ms.
-    pub(super) p99_ms: Option<f64>,
 }
 
 /// One run of an experiment.
@@ -107,10 +107,14 @@ pub(super) struct Measured {
     /// The program that ran it, and the machine.
     pub(super) circumstances: Facts,
     pub(super) values: BTreeMap<Quantity, f64>,
+    /// The nodes that vote, and the workers.
+    pub(super) size: (u32, u32),
     /// The steps of the load, without warm-up.
     pub(super) steps: Vec<Step>,
     /// *unavailable* after each fault, by type, ms.
     pub(super) outages: BTreeMap<String, Vec<f64>>,
+    /// What must be read beside that, for each fault that has it, ms.
+    pub(super) of_faults: Vec<(Quantity, f64)>,
     pub(super) tasks: Vec<NodeTasks>,
     /// The results of checks and limits, for CI systems.
     pub(super) suite: Suite,
@@ -131,8 +135,14 @@ impl Measured {
         };
         let mut values: BTreeMap<Quantity, f64> =
             values.into_iter().map(|(metric, value)| (quantity(metric), value)).collect();
-        let steps = steps(run);
-        values.extend(evenness(run).map(|value| (Quantity::Evenness, value)));
+        let (load, curve) = (&assessment.load, assessment.curve());
+        values.extend(load.all.due.latencies.quantile_ms(0.5).map(|ms| (Quantity::Median, ms)));
+        values.extend(curve.peak().map(|peak| (Quantity::Peak, peak.throughput.value())));
+        values.extend(curve.knee.and_then(|knee| knee.kept).map(|rate| (Quantity::Knee, rate)));
+        if let Some(evenness) = load.evenness() {
+            values.insert(Quantity::Evenness, evenness);
+            values.extend(load.shares().map(|(node, share)| (Quantity::Share(node), 100.0 * share)));
+        }
         let faults = assessment.failovers.iter();
         let faults: Vec<_> =
             faults.map(|fault| fault.asked_s..fault.healed_s.unwrap_or(f64::INFINITY)).collect();
@@ -140,9 +150,6 @@ impl Measured {
         values.extend(messages.map(|value| (Quantity::ElectionMessages, value)));
         let bytes = each_election(&run.nodes, &faults, |sample| sample.election_bytes);
         values.extend(bytes.map(|value| (Quantity::ElectionBytes, value)));
-        if run.scenario.load.arrival != Arrival::Closed {
-            values.extend(knee(&steps).map(|value| (Quantity::Knee, value)));
-        }
         let manifest = &run.manifest;
         let circumstances = [
             ("the version", manifest.version.clone()),
@@ -160,53 +167,22 @@ impl Measured {
             caveat,
             circumstances: circumstances.map(|(name, value)| (name.to_owned(), value)).into(),
             values,
-            steps,
+            size: (run.scenario.cluster.nodes, run.scenario.cluster.workers),
+            steps: load.steps.clone(),
             outages,
+            of_faults: assessment.failovers.iter().flat_map(of_fault).collect(),
             tasks: tasks(run),
             suite: ci::of_run(run, assessment),
         }
     }
 }
 
-/// The load without warm-up: one step for each stage, and several for a ramp.
-fn steps(run: &RunDirectory) -> Vec<Step> {
-    let operations = run.rows();
-    let mut from_s = 0.0;
-    let mut steps = Vec::new();
-    for stage in &run.scenario.load.stages {
-        let Stage { length, rate_from, rate_to, warmup } = stage;
-        let length_s = length.as_secs_f64();
-        let parts = match (*warmup, rate_from == rate_to) {
-            (true, _) => 0,
-            (false, true) => 1,
-            (false, false) => (length_s / STEP_S).floor().clamp(1.0, MAX_STEPS) as u32,
-        };
-        let part_s = length_s / f64::from(parts.max(1));
-        for part in 0..parts {
-            let begins_s = from_s + f64::from(part) * part_s;
-            let tally =
-                Tally::count(operations.due_between(begins_s, begins_s + part_s).iter(), run.precision());
-            if tally.offered > 0 {
-                steps.push(Step {
-                    offered: tally.offered as f64 / part_s,
-                    answered: tally.ok as f64 / part_s,
-                    p50_ms: tally.latencies.quantile_ms(0.5),
-                    p99_ms: tally.latencies.quantile_ms(0.99),
-                });
-            }
-        }
-        from_s += length_s;
-    }
-    steps
-}
-
-/// The highest load before the first one with which the cluster did not keep up. `None` if it kept up with all, or with
-/// none.
-fn knee(steps: &[Step]) -> Option<f64> {
-    let mut steps: Vec<&Step> = steps.iter().collect();
-    steps.sort_by(|a, b| a.offered.total_cmp(&b.offered));
-    let beyond = steps.iter().position(|step| step.answered < KEEPS_UP * step.offered)?;
-    Some(steps[beyond.checked_sub(1)?].offered)
+fn of_fault(fault: &Failover) -> impl Iterator<Item = (Quantity, f64)> {
+    let (kind, downtime) = (|| fault.kind.clone(), &fault.unavailable);
+    let at_most = (Quantity::DowntimeAtMost(kind()), downtime.at_most_ms().unwrap_or(f64::INFINITY));
+    let noise = downtime.noise_ms().map(|ms| (Quantity::Noise(kind()), ms));
+    let later = fault.later_outage().map(|outage| (Quantity::LaterOutage(kind()), outage.figure_ms()));
+    [Some(at_most), noise, later].into_iter().flatten()
 }
 
 /// The sealing tasks of each node, running and waiting, second by second.
@@ -217,20 +193,6 @@ fn tasks(run: &RunDirectory) -> Vec<NodeTasks> {
         nodes.entry(sample.node).or_default().push((sample.at_s, tasks));
     }
     nodes.into_iter().map(|(node, tasks)| NodeTasks { node, tasks }).collect()
-}
-
-/// Jain's index of the nodes' tasks, averaged over the seconds after warm-up in which there were any: 1 if all nodes had
-/// equally many, and 1/n if one of n had all.
-fn evenness(run: &RunDirectory) -> Option<f64> {
-    let (phases, end_s) = (run.phases(), run.end_s());
-    let mut seconds: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
-    for NodeTasks { tasks, .. } in tasks(run) {
-        for (at_s, tasks) in tasks.into_iter().filter(|(at_s, _)| *at_s < end_s && !phases.is_warmup(*at_s)) {
-            seconds.entry(at_s.round() as u64).or_default().push(tasks);
-        }
-    }
-    let indices: Vec<f64> = seconds.values().filter_map(|tasks| jain(tasks)).collect();
-    (!indices.is_empty()).then(|| indices.iter().sum::<f64>() / indices.len() as f64)
 }
 
 /// How many messages or bytes an election of a coordinator takes on average. `sent` tells how many a node has sent. They
@@ -265,30 +227,11 @@ fn each_election(
     (elections > 0.0).then(|| all / elections)
 }
 
-/// Jain's index (Jain, Chiu and Hawe, "A quantitative measure of fairness", 1984). `None` for fewer than two nodes, or
-/// no tasks.
-fn jain(values: &[f64]) -> Option<f64> {
-    let sum: f64 = values.iter().sum();
-    let squares: f64 = values.iter().map(|value| value * value).sum();
-    (values.len() > 1 && squares > 0.0).then(|| sum * sum / (values.len() as f64 * squares))
-}
-
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
-
-    fn step(offered: f64, answered: f64) -> Step {
-        Step { offered, answered, p50_ms: None, p99_ms: None }
-    }
-
-    #[test]
-    fn the_index_tells_even_from_uneven() {
-        assert_eq!(jain(&[4.0, 4.0, 4.0]), Some(1.0));
-        assert_eq!(jain(&[9.0, 0.0, 0.0]), Some(1.0 / 3.0));
-        assert_eq!((jain(&[0.0, 0.0]), jain(&[5.0]), jain(&[])), (None, None, None));
-    }
 
     #[test]
     fn messages_count_from_a_fault_until_somebody_is_elected() {
@@ -310,25 +253,5 @@ mod tests {
         assert_eq!(each_election(&samples, &faults, |sample| sample.election_messages), Some(6.0));
         assert_eq!(each_election(&samples, &faults, |sample| sample.election_bytes), Some(120.0));
         assert_eq!(each_election(&samples, &faults[1..], |sample| sample.election_messages), None);
-    }
-
-    #[test]
-    fn the_knee_is_the_last_load_that_is_answered() {
-        let (calm, busy, lost) = (step(100.0, 100.0), step(200.0, 199.0), step(300.0, 210.0));
-        assert_eq!(knee(&[calm.clone(), lost.clone(), busy.clone()]), Some(200.0));
-        assert_eq!(knee(&[calm, busy]), None);
-        assert_eq!(knee(&[lost]), None);
-    }
-
-    #[test]
-    fn a_stage_is_a_step_and_warm_up_is_none() {
-        let run = SyntheticRun::leader_kill().run();
-        let stages = run.scenario.load.stages.iter().filter(|stage| !stage.warmup);
-        let steps = steps(&run);
-        assert_eq!(steps.len(), stages.clone().count());
-        for (step, stage) in steps.iter().zip(stages) {
-            assert!((step.offered / stage.rate_from - 1.0).abs() < 0.05, "{step:?}");
-            assert!(step.answered <= step.offered && step.p99_ms >= step.p50_ms);
-        }
     }
 }

@@ -22,21 +22,23 @@ pub(super) fn html(made: &Made, figures: &[Figure], folder: &Path) -> String {
     let (title, warnings) = (made.title(), [made.reasons(), made.warnings()].concat());
     let body = html! {
         h1 { (title) }
-        p.quiet {
-            "Every combination ran once, in random order, before any ran again. Ranges are 95 % confidence "
-            "intervals, which assume independent runs. A single run has none."
+        div class={ "verdict " (made.verdict.name()) } {
+            b { (made.verdict.name()) }
+            @if !warnings.is_empty() { ul { @for warning in &warnings { li { (warning) } } } }
         }
-        @if !warnings.is_empty() {
-            div.warning { ul { @for warning in &warnings { li { (warning) } } } }
-        }
+        @if let Some(lead) = figures.first() { div.lead { (inline(lead)) } }
         (heading("Combinations"))
         (combinations(made))
-        @if !figures.is_empty() {
-            (heading("Figures"))
+        p.quiet {
+            (made.legend()) " Every combination ran once, in random order, before any ran again. Ranges are 95 % confidence "
+            "intervals, which assume independent runs. A single run has none."
             @if made.rows.len() > MAX_TRACES {
-                p.quiet { "Only the first " (MAX_TRACES) " combinations are drawn, because more cannot be told apart." }
+                " Plots with a colour for each combination show the first " (MAX_TRACES) ", because more cannot be told apart."
             }
-            @for figure in figures { (inline(figure)) }
+        }
+        @if figures.len() > 1 {
+            (heading("Figures"))
+            @for figure in &figures[1..] { (inline(figure)) }
         }
         (heading("Runs"))
         (runs(made, folder))
@@ -95,6 +97,7 @@ pub(super) fn markdown(made: &Made) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = writeln!(out, "# {}: {}\n", made.verdict.name(), plain(&made.headline()));
+    out.extend(made.answer().map(|(_, answer)| format!("Result: {}.\n\n", plain(&answer))));
     for warning in made.warnings() {
         let _ = writeln!(out, "- {}", plain(&warning));
     }
@@ -115,5 +118,5 @@ pub(super) fn markdown(made: &Made) -> String {
             .collect();
         row(&mut out, &cells);
     }
-    out
+    out + &format!("\n{}\n", made.legend())
 }

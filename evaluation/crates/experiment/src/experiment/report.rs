@@ -3,15 +3,17 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use evaluation_analysis::verdict::Verdict;
+use evaluation_analysis::{curve::Repeated, verdict::Verdict};
 use evaluation_report::{
     ci::{Outcome, Suite},
-    figure::NodeTasks,
+    figure::{self, Line, NodeTasks},
+    narrow::{self, digits},
     terminal,
 };
 use evaluation_run::escape::{self, cell, line};
 
 use super::{
+    make::file,
     measure::Measured,
     table::{self, Row},
 };
@@ -58,6 +60,24 @@ impl Made {
         reasons.into_iter().map(|(_, reason)| reason).collect()
     }
 
+    /// What the plots show of each combination.
+    pub(super) fn lines(&self) -> Vec<Line> {
+        self.rows.iter().map(|row| row.line.clone()).collect()
+    }
+
+    /// The name of the plot that answers the experiment's question, and that answer.
+    pub(super) fn answer(&self) -> Option<(&'static str, String)> {
+        figure::answer(&self.lines())
+    }
+
+    /// What readers of the table must know.
+    pub(super) fn legend(&self) -> &'static str {
+        match self.rows.iter().any(Row::has_losses) {
+            true => "The warm-up is left out. Latency is that of the successful requests.",
+            false => "The warm-up is left out.",
+        }
+    }
+
     /// The title, after the first reason why the runs do not pass.
     pub(super) fn headline(&self) -> String {
         match &self.reasons()[..] {
@@ -91,26 +111,23 @@ impl Made {
         let warnings: String =
             self.warnings().iter().map(|warning| format!("  - {}\n", line(warning))).collect();
         let verdict = self.verdict.name();
-        let html = line(&self.html.display().to_string());
+        let (plot, answer) = self.answer().unzip();
         format!(
-            "{verdict}: {}\n{warnings}\n{}\n\nreport: {html}\n",
+            "{verdict}: {}\n{warnings}\n{}{}\n  {}\n{}",
             line(&self.headline()),
-            terminal::table(&cells)
+            answer.map(|answer| terminal::labelled(&[("result", answer)]) + "\n").unwrap_or_default(),
+            terminal::table(&cells),
+            self.legend(),
+            terminal::files(plot, file::FIGURES, &self.html),
         )
     }
 
     /// The report as JSON for scripts.
     pub(super) fn json(&self) -> String {
         let combinations = self.rows.iter().map(|row| {
-            let figures = row.values.iter().map(|(quantity, value)| {
-                let bounds = value.interval.bounds;
+            let figures = row.narrow().map(|narrow::Row { figure, unit, value, low, high, runs, note, .. }| {
                 serde_json::json!({
-                    "figure": quantity.to_string(),
-                    "unit": quantity.unit(),
-                    "value": value.interval.value,
-                    "low": bounds.map(|bounds| bounds.0),
-                    "high": bounds.map(|bounds| bounds.1),
-                    "runs": value.runs,
+                    "figure": figure, "unit": unit, "value": value, "low": low, "high": high, "runs": runs, "note": note,
                 })
             });
             let figures: Vec<_> = figures.collect();
@@ -128,17 +145,8 @@ impl Made {
         escape::json(&format!("{told:#}\n"))
     }
 
-    pub(super) fn figures(&self) -> anyhow::Result<String> {
-        let head = ["combination", "figure", "unit", "value", "low", "high", "runs"];
-        let rows = self.rows.iter().flat_map(|row| {
-            row.values.iter().map(move |(quantity, value)| {
-                let (low, high) = value.interval.bounds.unzip();
-                let [middle, low, high] = [Some(value.interval.value), low, high].map(digits);
-                let (name, unit) = (cell(&row.line.label), quantity.unit().to_owned());
-                [name, cell(&quantity.to_string()), unit, middle, low, high, value.runs.to_string()]
-            })
-        });
-        csv(head, rows)
+    pub(super) fn figures(&self) -> String {
+        narrow::csv(&Vec::from_iter(self.rows.iter().flat_map(Row::narrow)))
     }
 
     pub(super) fn load(&self) -> anyhow::Result<String> {
@@ -154,20 +162,24 @@ impl Made {
             "p50_high_ms",
             "p99_low_ms",
             "p99_high_ms",
+            "throughput",
+            "throughput_low",
+            "throughput_high",
+            "errors_percent",
+            "scheduled",
         ];
+        let cells = |figure: Option<&Repeated>| {
+            let (low, high) = figure.and_then(|figure| figure.interval.bounds).unzip();
+            [figure.map(Repeated::value), low, high].map(digits)
+        };
         let rows = self.rows.iter().flat_map(|row| {
-            row.line.points.iter().map(move |point| {
-                let (low, high) = point.answered.bounds.unzip();
-                let latency =
-                    [point.p50_ms, point.p99_ms].map(|latency| latency.map(|interval| interval.value));
-                let [p50, p99] = latency.map(digits);
-                let [offered, answered, low, high] =
-                    [Some(point.offered), Some(point.answered.value), low, high].map(digits);
-                let [[p50_low, p50_high], [p99_low, p99_high]] =
-                    [point.p50_ms, point.p99_ms].map(|latency| {
-                        let (low, high) = latency.and_then(|interval| interval.bounds).unzip();
-                        [low, high].map(digits)
-                    });
+            row.line.curve.points.iter().map(move |point| {
+                let [answered, low, high] = cells(Some(&point.answered));
+                let [p50, p50_low, p50_high] = cells(point.p50_ms.as_ref());
+                let [p99, p99_low, p99_high] = cells(point.p99_ms.as_ref());
+                let [throughput, throughput_low, throughput_high] = cells(Some(&point.throughput));
+                let [errors, ..] = cells(point.errors.as_ref());
+                let [offered, scheduled] = [Some(point.offered), Some(point.rate)].map(digits);
                 [
                     cell(&row.line.label),
                     offered,
@@ -180,6 +192,11 @@ impl Made {
                     p50_high,
                     p99_low,
                     p99_high,
+                    throughput,
+                    throughput_low,
+                    throughput_high,
+                    errors,
+                    scheduled,
                 ]
             })
         });
@@ -235,10 +252,4 @@ fn csv<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>)
     }
     let bytes = writer.into_inner().map_err(|error| error.into_error())?;
     String::from_utf8(bytes).context("a table is not UTF-8")
-}
-
-/// A number with six decimal places; empty if it is missing or infinite.
-fn digits(value: Option<f64>) -> String {
-    let value = value.filter(|value| value.is_finite());
-    value.map_or_else(String::new, |value| ((value * 1e6).round() / 1e6).to_string())
 }

@@ -2,12 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_analysis::inference::{Interval, geometric_mean, mean, quantile};
-use evaluation_report::figure::{Line, LoadPoint};
+use evaluation_analysis::{
+    curve::{Curve, Repeated},
+    inference::{Interval, quantile},
+};
+use evaluation_report::{
+    figure::{DowntimeContext, Line},
+    narrow, words,
+};
+use loadgen_record::{quantity::rate, statistics::Distribution};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
-use super::measure::{Measured, Quantity, Step};
+use super::measure::{Measured, Quantity};
 use crate::gate::{Metric, show::number};
 
 /// The number of resamples that show how much a quantile varies.
@@ -64,13 +71,41 @@ fn verdicts(measured: &[Measured], combination: usize) -> String {
 
 fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
     let quantities: BTreeSet<&Quantity> = runs.iter().flat_map(|run| run.values.keys()).collect();
-    let value = |quantity: &Quantity| {
-        let values: Vec<f64> = runs.iter().filter_map(|run| run.values.get(quantity).copied()).collect();
-        // Durations vary by a factor.
-        let interval = if quantity.unit() == "ms" { geometric_mean(&values) } else { mean(&values) };
-        Some((quantity.clone(), Value { interval: interval?.up_to(quantity.most()), runs: values.len() }))
+    let repeated = |quantity: &Quantity| {
+        let values = runs.iter().filter_map(|run| run.values.get(quantity).copied());
+        if quantity.unit() == "ms" {
+            Repeated::duration(values)
+        } else {
+            Repeated::mean(values, quantity.most())
+        }
     };
-    let mut values: BTreeMap<Quantity, Value> = quantities.into_iter().filter_map(value).collect();
+    let value = |figure: &Repeated| Value { interval: figure.interval, runs: figure.runs.len() };
+    let mut values: BTreeMap<Quantity, Value> = quantities
+        .iter()
+        .filter_map(|quantity| Some(((*quantity).clone(), value(&repeated(quantity)?))))
+        .collect();
+
+    // These two come from the steps of all runs together: a mean of knees is no offered rate, and one of peaks is too high.
+    let curve = Curve::of(&Vec::from_iter(runs.iter().map(|run| &run.steps[..])));
+    values.extend(curve.peak().map(|peak| (Quantity::Peak, value(&peak.throughput))));
+    values.extend(curve.knee.map(|knee| {
+        let interval = Interval { value: knee.kept.unwrap_or(f64::NAN), bounds: None };
+        (Quantity::Knee, Value { interval, runs: runs.len() })
+    }));
+
+    for quantity in
+        BTreeSet::from_iter(runs.iter().flat_map(|run| &run.of_faults).map(|(quantity, _)| quantity))
+    {
+        let own = |run: &&Measured| {
+            Vec::from_iter(run.of_faults.iter().filter(|one| one.0 == *quantity).map(|one| one.1))
+        };
+        let all: Distribution = runs.iter().flat_map(own).collect();
+        let value = all.quantile(if matches!(quantity, Quantity::LaterOutage(_)) { 1.0 } else { 0.5 });
+        let runs = runs.iter().filter(|run| !own(run).is_empty()).count();
+        values.extend(
+            value.map(|value| (quantity.clone(), Value { interval: Interval { value, bounds: None }, runs })),
+        );
+    }
 
     let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| run.outages.keys()).collect();
     let (mut outages, mut medians) = (BTreeMap::new(), BTreeMap::new());
@@ -86,10 +121,31 @@ fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
         outages.insert(kind.clone(), of_runs.concat().into_iter().collect());
     }
     let first = runs.first();
+    let mean = |quantity: Quantity| values.get(&quantity).map(|value| value.interval.value);
+    let shares = quantities.iter().filter_map(|quantity| match quantity {
+        Quantity::Share(node) => Some((*node, repeated(quantity)?)),
+        _ => None,
+    });
+    let context = outages.keys().map(|kind: &String| {
+        let [at_most_ms, noise_ms, later_ms] =
+            [Quantity::DowntimeAtMost, Quantity::Noise, Quantity::LaterOutage]
+                .map(|of| mean(of(kind.clone())));
+        (kind.clone(), DowntimeContext { at_most_ms, noise_ms, later_ms })
+    });
     let line = Line {
         letter,
+        settings: first.map(|run| run.settings.clone()).unwrap_or_default(),
         label: first.map_or_else(String::new, |run| name(&run.settings)),
-        points: points(runs),
+        runs: runs.len(),
+        size: first.map(|run| run.size).unwrap_or_default(),
+        curve,
+        throughput: repeated(&Quantity::Metric(Metric::Goodput)),
+        p50_ms: mean(Quantity::Median),
+        p99_ms: mean(Quantity::Metric(Metric::Tail)),
+        succeeded: mean(Quantity::Metric(Metric::Answered)),
+        shares: shares.collect(),
+        evenness: mean(Quantity::Evenness),
+        context: context.collect(),
         outages,
         medians,
         tasks: first.map_or_else(Vec::new, |run| run.tasks.clone()),
@@ -97,53 +153,88 @@ fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
     Row { runs: runs.len(), verdicts, values, line }
 }
 
-/// Every step of the load, over all runs.
-fn points(runs: &[&Measured]) -> Vec<LoadPoint> {
-    let steps = runs.iter().map(|run| run.steps.len()).min().unwrap_or(0);
-    let point = |place: usize| {
-        let all = |of: fn(&Step) -> Option<f64>| -> Vec<f64> {
-            runs.iter().filter_map(|run| of(&run.steps[place])).collect()
-        };
-        Some(LoadPoint {
-            offered: mean(&all(|step| Some(step.offered)))?.value,
-            answered: mean(&all(|step| Some(step.answered)))?.up_to(f64::INFINITY),
-            p50_ms: geometric_mean(&all(|step| step.p50_ms)),
-            p99_ms: geometric_mean(&all(|step| step.p99_ms)),
-        })
-    };
-    (0..steps).filter_map(point).collect()
-}
-
 /// The quantities that get a column: those that any combination has.
 pub(super) fn columns(rows: &[Row]) -> Vec<&Quantity> {
     let is_shown = |quantity: &&Quantity| match quantity {
-        Quantity::Evenness | Quantity::ElectionMessages | Quantity::ElectionBytes | Quantity::Knee => true,
-        Quantity::RequestMedian(_) => false,
-        Quantity::Metric(metric) => matches!(
-            metric,
-            Metric::Goodput | Metric::Answered | Metric::Tail | Metric::Outage(_) | Metric::LongOutage(_)
-        ),
+        Quantity::Median | Quantity::RequestMedian(_) | Quantity::Share(_) => false,
+        // The mean over a rising load says little.
+        Quantity::Metric(Metric::Goodput) => rows.iter().any(|row| row.line.curve.knee.is_none()),
+        Quantity::Metric(metric) => {
+            matches!(metric, Metric::Answered | Metric::Tail | Metric::Outage(_) | Metric::LongOutage(_))
+        }
+        _ => true,
     };
     let all: BTreeSet<&Quantity> = rows.iter().flat_map(|row| row.values.keys()).collect();
     all.into_iter().filter(is_shown).collect()
 }
 
+fn in_words(value: f64, quantity: &Quantity) -> String {
+    match quantity.unit() {
+        "/s" => rate(value),
+        "%" => words::success_rate(value / 100.0),
+        unit => number(value, unit),
+    }
+}
+
 impl Row {
-    /// A value in words.
+    /// A value in words, and how many runs have it if not all do.
     pub(super) fn value(&self, quantity: &Quantity) -> String {
-        self.values
-            .get(quantity)
-            .map_or_else(|| "–".to_owned(), |value| number(value.interval.value, quantity.unit()))
+        let Some(value) = self.values.get(quantity) else { return "–".to_owned() };
+        let words = match self.line.curve.knee.filter(|_| *quantity == Quantity::Knee) {
+            Some(knee) => knee.to_string(),
+            None => in_words(value.interval.value, quantity),
+        };
+        words + &self.in_some_runs(value).map(|some| format!(" {some}")).unwrap_or_default()
     }
 
-    /// Its interval in words, and how many runs have the value if not all do; empty if there is nothing to say.
+    /// Its interval in words; empty if it has none.
     pub(super) fn interval(&self, quantity: &Quantity) -> String {
-        let Some(Value { interval, runs }) = self.values.get(quantity) else { return String::new() };
-        let unit = quantity.unit();
-        let ends =
-            interval.bounds.map(|(low, high)| format!("{} to {}", number(low, unit), number(high, unit)));
-        let some = (*runs < self.runs).then(|| format!("in {runs} of {} runs", self.runs));
-        ends.into_iter().chain(some).collect::<Vec<_>>().join(", ")
+        let bounds = self.values.get(quantity).and_then(|value| value.interval.bounds);
+        bounds.map_or_else(String::new, |(low, high)| {
+            format!("{} to {}", in_words(low, quantity), in_words(high, quantity))
+        })
+    }
+
+    fn in_some_runs(&self, value: &Value) -> Option<String> {
+        (value.runs < self.runs).then(|| format!("in {} of {} runs", value.runs, self.runs))
+    }
+
+    /// Whether some requests did not succeed.
+    pub(super) fn has_losses(&self) -> bool {
+        self.line.succeeded.is_some_and(|percent| percent < 100.0)
+    }
+
+    /// Its rows of the narrow table.
+    pub(super) fn narrow(&self) -> impl Iterator<Item = narrow::Row> {
+        self.values.iter().map(|(quantity, value)| {
+            let curve = &self.line.curve;
+            let note = match quantity {
+                Quantity::Knee => curve.knee.as_ref().map(narrow::knee_note),
+                Quantity::Peak => curve.peak().map(|peak| format!("at {} offered", rate(peak.rate))),
+                Quantity::Metric(Metric::Goodput) => Some(narrow::throughput_note(curve).to_owned()),
+                Quantity::Metric(Metric::Answered) => Some("success rate".to_owned()),
+                Quantity::Metric(Metric::Outage(_) | Metric::LongOutage(_)) => {
+                    Some("downtime, lower bound".to_owned())
+                }
+                Quantity::Median
+                | Quantity::RequestMedian(_)
+                | Quantity::Metric(Metric::Tail | Metric::Median(_)) => {
+                    self.has_losses().then(|| narrow::OF_SUCCESSES.to_owned())
+                }
+                _ => None,
+            };
+            let (low, high) = value.interval.bounds.unzip();
+            narrow::Row {
+                combination: self.line.label.clone(),
+                figure: quantity.to_string(),
+                unit: quantity.unit(),
+                value: Some(value.interval.value),
+                low,
+                high,
+                runs: value.runs,
+                note: Vec::from_iter(note.into_iter().chain(self.in_some_runs(value))).join("; "),
+            }
+        })
     }
 }
 
@@ -155,9 +246,8 @@ mod tests {
     use super::*;
     use crate::overlay::Facts;
 
-    fn run(combination: usize, goodput: f64, outages: &[f64], knee: Option<f64>) -> Measured {
+    fn run(combination: usize, goodput: f64, outages: &[f64], evenness: Option<f64>) -> Measured {
         let goodput = (Quantity::Metric(Metric::Goodput), goodput);
-        let step = |offered: f64| Step { offered, answered: offered, p50_ms: Some(2.0), p99_ms: None };
         Measured {
             combination,
             settings: [("cluster.nodes".to_owned(), combination.to_string())].into(),
@@ -166,8 +256,10 @@ mod tests {
             interrupted: None,
             caveat: None,
             circumstances: Facts::new(),
-            values: [goodput].into_iter().chain(knee.map(|knee| (Quantity::Knee, knee))).collect(),
-            steps: [100.0, 200.0].map(step).into(),
+            values: [goodput].into_iter().chain(evenness.map(|value| (Quantity::Evenness, value))).collect(),
+            size: (3, 0),
+            of_faults: vec![],
+            steps: vec![],
             outages: [("kill".to_owned(), outages.to_vec())].into(),
             tasks: vec![],
             suite: Suite { name: "run".to_owned(), verdict: Outcome::Passed, cases: vec![] },
@@ -191,7 +283,7 @@ mod tests {
         let broken = Measured { interrupted: Some("stopped".to_owned()), ..run(1, 1.0, &[], None) };
         let measured = [
             run(3, 90.0, &[5.0, 6.0], None),
-            run(1, 100.0, &[10.0, 20.0], Some(150.0)),
+            run(1, 100.0, &[10.0, 20.0], Some(0.5)),
             run(1, 110.0, &[30.0], None),
             broken,
         ];
@@ -200,14 +292,15 @@ mod tests {
         let [one, three] = &rows[..] else { panic!("{rows:?}") };
         assert_eq!((one.runs, one.line.letter, one.line.label.as_str()), (2, 'A', "cluster.nodes = 1"));
         let goodput = Quantity::Metric(Metric::Goodput);
-        assert_eq!(one.value(&goodput), "105.0/s");
+        assert_eq!(one.value(&goodput), "105/s");
         assert!(one.interval(&goodput).contains(" to "));
-        assert_eq!((three.value(&goodput), three.interval(&goodput)), ("90.0/s".to_owned(), String::new()));
-        assert_eq!(one.interval(&Quantity::Knee), "in 1 of 2 runs");
+        assert_eq!((three.value(&goodput), three.interval(&goodput)), ("90/s".to_owned(), String::new()));
+        assert_eq!(one.value(&Quantity::Evenness), "0.500 in 1 of 2 runs");
+        assert!(one.narrow().any(|row| row.figure == "evenness" && row.note == "in 1 of 2 runs"));
         assert_eq!(one.values[&Quantity::Metric(Metric::Outage("kill".to_owned()))].interval.value, 20.0);
         assert_eq!(one.line.outages["kill"].count(), 3);
         assert_eq!(one.line.medians["kill"].value, 20.0);
-        assert_eq!(one.line.points.len(), 2);
+
         assert_eq!(columns(&rows).len(), 4);
     }
 }

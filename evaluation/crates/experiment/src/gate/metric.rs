@@ -25,7 +25,7 @@ const MAX_LIMIT: f64 = 100.0;
 /// One number of a run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Metric {
-    /// Answered operations a second.
+    /// Throughput: the successes that arrived, per second.
     Goodput,
     /// The answered part of all operations, percent.
     Answered,
@@ -45,13 +45,25 @@ pub enum Metric {
     Syncs,
     /// Bytes that nodes sent one another, for an answered operation.
     Bytes,
-    /// The median of *unavailable* after faults of this type, ms.
+    /// The median downtime after faults of this type, ms.
     Outage(String),
     /// Its 99th percentile, ms.
     LongOutage(String),
 }
 
 impl Metric {
+    /// The current version of the definitions. Stored values of a metric can be compared with new ones only if they are of
+    /// its [`Self::definition`] or a later version.
+    pub(crate) const DEFINITIONS: u32 = 2;
+
+    /// The version in which its definition last changed.
+    pub(crate) fn definition(&self) -> u32 {
+        match self {
+            Self::Goodput | Self::Processor | Self::Outage(_) | Self::LongOutage(_) => 2,
+            _ => 1,
+        }
+    }
+
     /// All metrics.
     pub fn all() -> Vec<Self> {
         let fixed = [

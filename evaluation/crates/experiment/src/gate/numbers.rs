@@ -9,9 +9,10 @@ use evaluation_analysis::{
     assessment::{Assessment, Tally},
     findings::{Kind, Rule},
     limit::{LimitReport, unexcused_if_starved},
+    load::Period,
 };
 use evaluation_run::RunDirectory;
-use loadgen_record::statistics::LatencyRecorder;
+
 use loadgen_scenario::{Driver, Implied, OutcomeKind};
 
 use super::{Metric, alike};
@@ -133,35 +134,19 @@ fn limits(reports: &[LimitReport]) -> BTreeMap<String, bool> {
 
 fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> {
     let phases = run.phases();
-    let measured = Tally::count(run.rows_after_warmup(), run.precision());
-    let answered = measured.ok as f64;
+    let Period { throughput, seconds, due: measured, .. } = &assessment.load.all;
+    let answered = throughput * seconds;
     let mut values = BTreeMap::new();
-    let measured_s: f64 = (phases.stages().into_iter())
-        .filter(|(from_s, _)| !phases.is_warmup(*from_s))
-        .map(|(from_s, to_s)| to_s - from_s)
-        .sum();
-    if measured_s > 0.0 {
-        values.insert(Metric::Goodput, answered / measured_s);
+    if *seconds > 0.0 {
+        values.insert(Metric::Goodput, *throughput);
     }
-    if measured.offered > 0 {
-        values.insert(Metric::Answered, 100.0 * answered / measured.offered as f64);
-    }
+    values.extend(measured.success_rate().map(|share| (Metric::Answered, 100.0 * share)));
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
     let min_answers = if run.scenario.system().has_known_noise { MIN_ANSWERS } else { MIN_CUSTOM_ANSWERS };
-    let mut each: BTreeMap<_, _> = assessment
-        .by_operation
-        .keys()
-        .chain(run.scenario.load.flows.keys())
-        .map(|kind| (kind, LatencyRecorder::new(run.precision())))
-        .collect();
     let flows = run.flows.rows().iter().filter(|flow| run.scenario.load.is_measured(flow.due_ns));
-    for operation in run.rows_after_warmup().chain(flows) {
-        if let Some(latencies) = each.get_mut(&operation.kind) {
-            latencies.add(operation.latency_ns());
-        }
-    }
-    for (kind, latencies) in each {
-        let latencies = latencies.finish();
+    let flows = Tally::by_kind(flows, run.precision());
+    let requests = assessment.load.by_operation.iter().map(|(kind, period)| (kind, &period.due));
+    for (kind, Tally { latencies, .. }) in requests.chain(&flows) {
         if latencies.count() >= min_answers {
             values.extend(latencies.quantile_ms(0.5).map(|ms| (Metric::Median(*kind), ms)));
         }

@@ -5,7 +5,10 @@ use evaluation_analysis::{
     failover::{Failover, KindFigures, Unavailable},
 };
 use evaluation_report::words;
-use loadgen_record::{quantity::thousands, statistics::Distribution};
+use loadgen_record::{
+    quantity::{rate, thousands},
+    statistics::Distribution,
+};
 
 use super::Layer;
 
@@ -104,16 +107,14 @@ pub fn groups(layers: &[Layer]) -> Vec<Group> {
 }
 
 fn load(layers: &[Layer]) -> Group {
-    let tallies: Vec<Tally> = layers
-        .iter()
-        .map(|layer| Tally::count(layer.run.rows_after_warmup(), layer.run.precision()))
-        .collect();
-    let row =
-        |figure, unit, of: &dyn Fn(&Tally) -> Figure| Row::of(figure, unit, tallies.iter().map(of).collect());
+    let row = |figure, unit, of: &dyn Fn(&Tally) -> Figure| {
+        Row::of(figure, unit, layers.iter().map(|layer| of(&layer.assessment.load.all.due)).collect())
+    };
     let quantile = |q: f64| {
         move |tally: &Tally| {
             let ms = tally.latencies.quantile_ms(q);
-            Figure::new(ms, ms.map_or("–".to_owned(), words::time))
+            let scope = if tally.ok < tally.offered { " (of successes)" } else { "" };
+            Figure::new(ms, ms.map_or("–".to_owned(), |ms| words::time(ms) + scope))
         }
     };
     let mut rows = vec![
@@ -121,7 +122,7 @@ fn load(layers: &[Layer]) -> Group {
             Figure::new(Some(tally.offered as f64), thousands(tally.offered))
         }),
         row("ok_ratio", "ratio", &|tally| {
-            let ratio = (tally.offered > 0).then(|| tally.ok as f64 / tally.offered as f64);
+            let ratio = tally.success_rate();
             // Not rounded up to a value that it does not reach.
             let floor = |ratio: f64| format!("{:.5}", (ratio * 1e5).floor() / 1e5);
             Figure::new(ratio, ratio.map_or("–".to_owned(), floor))
@@ -135,6 +136,11 @@ fn load(layers: &[Layer]) -> Group {
         worst.map_or_else(|| Figure::new(None, "no fault".to_owned()), Figure::unavailable)
     };
     rows.push(Row::of("worst_unavailable_at_least", "ms", layers.iter().map(worst).collect()));
+    let throughput = |layer: &Layer| {
+        let per_s = layer.assessment.load.all.throughput;
+        Figure::new(Some(per_s), rate(per_s))
+    };
+    rows.push(Row::of("throughput", "/s", layers.iter().map(throughput).collect()));
     Group { name: "the load, without warm-up".to_owned(), fault: None, kind: None, rows }
 }
 

@@ -1,4 +1,4 @@
-use evaluation_run::synthetic::{self, SyntheticRun, fault, fault_event, leader};
+use evaluation_synthetic::{self as synthetic, SyntheticRun, fault, fault_event, leader};
 use loadgen_record::EventKind;
 use loadgen_scenario::{Arrival, Target};
 use serde_json::Value;
@@ -38,9 +38,9 @@ fn values(row: &table::Row) -> Vec<Option<f64>> {
 fn every_figure_stands_beside_that_of_the_first_run_as_a_multiple_of_it() {
     let overlay = overlay([quick(), slow()]);
     let elect = row(&overlay, Some(0), "elect");
-    assert_eq!(values(elect), [Some(298.0), Some(597.0)]);
+    assert_eq!(values(elect), [Some(300.0), Some(599.0)]);
     assert_eq!(elect.cells[0].ratio, None, "the first is compared with nothing");
-    assert!((elect.cells[1].ratio.unwrap() - 597.0 / 298.0).abs() < 1e-9);
+    assert!((elect.cells[1].ratio.unwrap() - 599.0 / 300.0).abs() < 1e-9);
     assert_eq!(elect.cells[1].ratio_words(), "×2.00");
     assert_eq!(row(&overlay, Some(0), "unavailable_at_least").cells[0].words, "353 to 354 ms");
     for figure in ["unavailable_at_least", "recover", "lost_work"] {
@@ -218,7 +218,10 @@ fn an_overlay_is_made_beside_the_first_run_and_needs_nothing_but_itself() {
         "only what is there"
     );
     let markdown = std::fs::read_to_string(folder.join(file::MARKDOWN)).unwrap();
-    assert!(markdown.contains("| elect | 298 ms (n3, term 2) | 298 ms (n3, term 2) | ×1.00 |"), "{markdown}");
+    assert!(
+        markdown.contains("| elect | 298 to 300 ms (n3, term 2) | 298 to 300 ms (n3, term 2) | ×1.00 |"),
+        "{markdown}"
+    );
 }
 
 #[test]
@@ -230,7 +233,7 @@ fn overlay_csv_has_a_row_a_figure_and_run() {
     let mut reader = ::csv::Reader::from_path(out.join(file::CSV)).unwrap();
     let rows: Vec<Vec<String>> =
         reader.records().map(|row| row.unwrap().iter().map(str::to_owned).collect()).collect();
-    assert_eq!(rows.len(), 2 * (5 + 6));
+    assert_eq!(rows.len(), 2 * (6 + 6));
     let elect: Vec<_> = rows.iter().filter(|row| row[1] == "elect").collect();
     assert_eq!(
         elect[1][..],
@@ -241,9 +244,9 @@ fn overlay_csv_has_a_row_a_figure_and_run() {
             "B",
             "leader-kill-20261121-015536",
             "process",
-            "298",
+            "300",
             "1",
-            "298 ms (n3, term 2)",
+            "298 to 300 ms (n3, term 2)",
             "",
             "pass"
         ]

@@ -43,6 +43,9 @@ struct Calibrated {
     /// The number of pairs that were run. Comparisons with fewer see less.
     pairs: usize,
     metrics: BTreeMap<String, Resolution>,
+    /// The [`Metric::DEFINITIONS`] with which it was made; 0 if it does not say.
+    #[serde(default)]
+    definitions: u32,
 }
 
 /// The values for one metric. Both are parts: 0.05 is 5 %.
@@ -127,7 +130,10 @@ impl Calibration {
         });
         let head = [scenario, "noise", "smallest change"].map(str::to_owned);
         let shown = table(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
-        self.scenarios.insert(scenario.to_owned(), Calibrated { facts, pairs, metrics });
+        self.scenarios.insert(
+            scenario.to_owned(),
+            Calibrated { facts, pairs, metrics, definitions: Metric::DEFINITIONS },
+        );
         Ok(shown)
     }
 
@@ -146,10 +152,18 @@ impl Calibration {
         anyhow::ensure!(differences.is_empty(), "this was not calibrated: {}", differences.join("; "));
         let calibrated = known.pairs;
         anyhow::ensure!(calibrated <= pairs, "it is for {calibrated} pairs, and at most {pairs} are run");
-        let metrics = known.metrics.iter();
-        metrics
-            .map(|(name, resolution)| Ok((Metric::recorded(name, names)?, resolution.smallest_change)))
-            .collect()
+        let mut smallest = BTreeMap::new();
+        for (name, resolution) in &known.metrics {
+            let metric = Metric::recorded(name, names)?;
+            if metric.definition() <= known.definitions.max(1) {
+                smallest.insert(metric, resolution.smallest_change);
+            } else {
+                console::remark(format_args!(
+                    "{name} was calibrated by an earlier definition, which is not used: `regress calibrate` renews it"
+                ));
+            }
+        }
+        Ok(smallest)
     }
 }
 
@@ -167,10 +181,18 @@ mod tests {
         assert!(found(None, "6.1").unwrap().is_empty(), "there is none");
         assert!(found(Some(path.as_path()), "6.1").is_err());
 
-        let metrics = [("p99".to_owned(), Resolution { noise: 0.1, smallest_change: 0.3 })].into();
+        // The definition of the second one has changed since.
+        let metrics = ["p99", "goodput"]
+            .map(|name| (name.to_owned(), Resolution { noise: 0.1, smallest_change: 0.3 }))
+            .into();
         // Before a run, its build is not known.
         let recorded = [facts("6.1"), Facts::from([("the build".to_owned(), "release".to_owned())])];
-        let known = Calibrated { facts: recorded.into_iter().flatten().collect(), pairs: 24, metrics };
+        let known = Calibrated {
+            facts: recorded.into_iter().flatten().collect(),
+            pairs: 24,
+            metrics,
+            definitions: 0,
+        };
         let scenarios = [("steady".to_owned(), known)].into();
         Calibration { scenarios, ..Calibration::default() }.write(&path).unwrap();
         assert_eq!(found(None, "6.1").unwrap(), BTreeMap::from([(Metric::Tail, 0.3)]));

@@ -75,7 +75,7 @@ fn without(episode: &[Fault], place: usize) -> Option<Vec<Fault>> {
 mod tests {
     use std::time::Duration;
 
-    use evaluation_run::synthetic;
+    use evaluation_synthetic as synthetic;
     use loadgen_scenario::{After, Target, Trigger, fault::FaultKind};
 
     use super::*;

@@ -168,7 +168,7 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
 mod tests {
     use OperationKind::{Discover, DiscoverStale, Seal, View};
     use OutcomeKind::{Failed, Ok, Unknown};
-    use evaluation_run::synthetic::fault_event;
+    use evaluation_synthetic::fault_event;
     use loadgen_scenario::SlowDisk;
 
     use super::*;

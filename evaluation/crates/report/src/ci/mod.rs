@@ -181,7 +181,7 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
 #[cfg(test)]
 mod tests {
     use evaluation_analysis::assessment::assess;
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
     use loadgen_record::Readback;
 
     use super::*;

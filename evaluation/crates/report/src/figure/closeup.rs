@@ -1,40 +1,39 @@
-//! A close-up of one fault: every operation is a point. Its position is the time it was due, and its height is how long
-//! the user
-//! waited. Each kind of operation has a panel.
+//! A close-up of one fault: its downtime and the parts of the failover, who leads, throughput, and the latency of each request.
 
 use evaluation_analysis::{
     assessment::Assessment,
-    failover::{Elect, Failover, words},
+    failover::{Elect, Failover, PhaseKind, Stretch, Unavailable, words},
 };
 use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
-    palette,
+    palette::{self, Ink},
 };
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
-    quantity::{duration, thousands, time},
-    statistics::nearest_rank,
+    quantity::{duration, rate, time, times},
+    statistics::{milliseconds, nearest_rank},
 };
-use loadgen_scenario::{FailoverFigure, OperationId, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{FailoverFigure, OutcomeKind};
 
 use super::{
     Sketch,
+    columns::Column,
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},
-    strip::{Note, Strip},
-    timeline::unavailable_note,
+    theme::outcome_ink,
+    timeline,
 };
 
-/// The height of the panel of one operation, and the gap between panels.
-const HEIGHT: f64 = 96.0;
-const GAP: f64 = 16.0;
-/// If there are more kinds of operations, the rare ones share a panel.
-const MAX_PANELS: usize = 5;
+/// The height of a panel, and of a lane above the panels.
+const HEIGHT: f64 = 112.0;
+const LANE: f64 = 22.0;
 /// Maximum number of points. If there are more, only every second, third, … is drawn.
 const MAX_POINTS: usize = 4000;
-/// A stretch that begins this many seconds after the fault is not included in the range.
-const FAR_S: f64 = 2.0;
-
+/// About this many requests are shown before the fault, and twice as many after the downtime.
+const MARGIN_REQUESTS: f64 = 20.0;
+/// A bin of the throughput has at least this many requests, and there are at most this many bins.
+const BIN_REQUESTS: f64 = 4.0;
+const MAX_BINS: f64 = 60.0;
 /// The maximum number of close-ups. All other faults are in the timeline and the tables.
 const MAX_CLOSEUPS: usize = 6;
 /// If there are more faults, those at these quantiles of *unavailable* get a close-up.
@@ -48,18 +47,19 @@ pub(super) const CLOSEUPS: [(f64, &str); 4] = [
 pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
     let sketch = |(place, which): (usize, Option<&str>)| {
         let fault = &assessment.failovers[place];
-        let which = which.map_or_else(String::new, |which| format!(", fault {place}: {which}"));
-        let effect = effect(assessment, fault);
-        let caption =
-            format!("Every operation around the {} of {}{which}: {effect}.", fault.kind, fault.victim());
-        Sketch::new(format!("fault-{place}"), caption, draw(run, fault, title(assessment, fault, &which)))
+        let (result, details) = describe(run, assessment, fault, which);
+        let caption = format!("Throughput and latency around the {}. {result}.", words::fault_name(fault));
+        let mut drawing = Drawing::new();
+        let y = plot::title(&mut drawing, &result, &details);
+        View::of(run, fault).draw(&mut drawing, y);
+        Sketch::new(format!("fault-{place}"), caption, drawing)
     };
     closeups(&assessment.failovers).into_iter().map(sketch).collect()
 }
 
 /// The indexes of the faults that get a close-up, and why: all if there are few, otherwise one of each kind, the
 /// longest first.
-fn closeups(failovers: &[Failover]) -> Vec<(usize, Option<&'static str>)> {
+pub(super) fn closeups(failovers: &[Failover]) -> Vec<(usize, Option<&'static str>)> {
     if failovers.len() <= MAX_CLOSEUPS {
         return (0..failovers.len()).map(|place| (place, None)).collect();
     }
@@ -69,166 +69,295 @@ fn closeups(failovers: &[Failover]) -> Vec<(usize, Option<&'static str>)> {
     CLOSEUPS.map(|(q, why)| (places[nearest_rank(places.len(), q).unwrap_or_default()], Some(why))).into()
 }
 
-fn draw(run: &RunDirectory, fault: &Failover, title: String) -> Drawing {
-    let start = fault.injected_s;
-    let (from, to) = range(fault);
-    let x = Scale::linear(((from - start) * 1e3, (to - start) * 1e3), (LEFT, RIGHT));
-
-    let seen = run.rows().due_between(from, to.next_up());
-    let every = seen.len().div_ceil(MAX_POINTS).max(1);
-    let mut drawing = Drawing::new();
-    drawing.head(title, (LEFT, 28.0), 15.0);
-    let sampled = match every {
-        1 => "Latency per request".to_owned(),
-        n => format!("Latency per request (1 in {n} sampled)"),
+/// The result, and the lines below it. `which` says which of many faults this is.
+fn describe(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    fault: &Failover,
+    which: Option<&str>,
+) -> (String, Vec<String>) {
+    let (downtime, names) = (&fault.unavailable, assessment.names);
+    let who = if fault.elect != Elect::NotLeader && fault.nodes.len() == 1 {
+        format!("Leader {}", fault.node_names())
+    } else if fault.nodes.len() == 1 {
+        format!("Node {}", fault.node_names())
+    } else {
+        format!("Nodes {}", fault.node_names())
     };
-    let legend = [OutcomeKind::Ok, OutcomeKind::Failed, OutcomeKind::Unknown]
-        .map(|kind| (Mark::Dot, point_ink(kind), kind.name()));
-    plot::heading(&mut drawing, 58.0, &sampled, &legend);
+    let mut result = format!("{who} {}: ", words::participle(fault));
+    result += &match downtime.nobody_waited() {
+        true => words::unavailable(downtime),
+        false => format!(
+            "{}{} ({})",
+            words::label(downtime),
+            words::only_for(downtime, names),
+            words::beside_noise(downtime)
+        ),
+    };
+    if assessment.was_overloaded(fault) {
+        result += &format!(", but {}", crate::words::OVERLOADED);
+    }
+    let mut facts = Vec::from_iter(which.map(|which| format!("fault {} of many: {which}", fault.index)));
+    facts.extend(words::other_kind(fault, names));
+    if let Some(later) = fault.later_outage() {
+        match later.figure_ms() > downtime.figure_ms() {
+            true => result += &format!("; {}", words::later(fault, later, names)),
+            false => facts.push(words::later(fault, later, names)),
+        }
+    }
+    facts.extend(match fault.elect {
+        Elect::After { node, .. } => {
+            Some(format!("{} elected after {}", fault.label(node), words::bounds(fault.elect_ms())))
+        }
+        Elect::Never => Some("no new leader".to_owned()),
+        Elect::NotLeader => None,
+    });
+    facts.push(format!("{} unanswered", loadgen_record::quantity::counted(fault.lost_work, "request")));
+    facts
+        .extend(fault.baseline.map(|before| format!("throughput before the fault {}", rate(before.goodput))));
+    (result, vec![format!("{}; {}", facts.join("; "), crate::words::subject(run))])
+}
 
-    let notes = notes(fault, (from, to));
-    let strip = Strip::place(&notes, &x);
-    let top = 70.0 + strip.height();
-    let panels = panels(seen.iter(), run.scenario.operation_names());
-    let bottom = top + panels.len().max(1) as f64 * (HEIGHT + GAP) - GAP;
-    // An area over all panels, for marks that cross them.
-    let all = Plot { x, y: Scale::linear((0.0, 1.0), (bottom, top)) };
-    let healed = fault.healed_s.map_or(f64::INFINITY, |at| (at - start) * 1e3);
-    all.band(&mut drawing, (0.0, healed), palette::FAULT.thin(0.08));
-    let bounds = logarithmic_bounds(seen.iter().filter_map(|o| waited(&o)));
-    for (place, (name, kinds, count)) in panels.iter().enumerate() {
-        let top = top + place as f64 * (HEIGHT + GAP);
-        let plot = Plot { x, y: Scale::logarithmic(bounds, (top + HEIGHT, top)) };
-        plot.decade_grid(&mut drawing, duration);
-        let operations = kinds.iter().flat_map(|kind| seen.iter().filter(move |o| o.kind == *kind));
-        for operation in operations.step_by(every) {
-            if let Some(ms) = waited(&operation) {
-                let at = plot.at((operation.due_s() - start) * 1e3, ms);
-                drawing.dot(at, 2.0, point_ink(operation.outcome));
+/// What a close-up shows.
+pub(super) struct View<'a> {
+    run: &'a RunDirectory,
+    fault: &'a Failover,
+    /// The outage that the throughput is about: the downtime, unless only a later one is above noise.
+    outage: &'a Unavailable,
+    /// The requests per second of the kinds that it concerns.
+    rate: f64,
+    /// The displayed range, s.
+    pub(super) range: (f64, f64),
+}
+
+impl<'a> View<'a> {
+    pub(super) fn of(run: &'a RunDirectory, fault: &'a Failover) -> Self {
+        let outage = fault.main_stretch();
+        let end_s = outage.stretch.to_s.max(fault.injected_s).max(fault.elected_s().unwrap_or(0.0));
+        let (from_s, to_s) = fault.baseline.map_or((0.0, run.end_s()), |before| (before.from_s, before.to_s));
+        let usual = run.rows().due_between(from_s, to_s).iter().filter(|one| concerns(outage, one)).count();
+        let rate = usual.max(1) as f64 / (to_s - from_s).max(1e-3);
+        let margin_s = ((end_s - fault.asked_s) * 0.6).max(MARGIN_REQUESTS / rate).max(0.01);
+        let range = (
+            (fault.asked_s - margin_s).max(0.0),
+            (end_s + 2.0 * margin_s).min(run.end_s()).max(end_s + 1e-3),
+        );
+        Self { run, fault, outage, rate, range }
+    }
+
+    fn draw(&self, drawing: &mut Drawing, y: f64) {
+        let x = Scale::linear(self.range, (LEFT, RIGHT));
+        let y = self.lanes(drawing, x, y + 28.0);
+        let y = self.throughput(drawing, x, y + 26.0);
+        let bottom = self.latency(drawing, x, y + 28.0);
+        let (unit, per_s) = if self.range.1 - self.range.0 < 5.0 { ("ms", 1e3) } else { ("s", 1.0) };
+        let [from, to] = [self.range.0, self.range.1].map(|at_s| (at_s - self.fault.asked_s) * per_s);
+        let label = format!("time since the {} was requested ({unit})", self.fault.kind);
+        plot::time_axis(drawing, &Scale::linear((from, to), (LEFT, RIGHT)), bottom, &label);
+        drawing.height = bottom + 50.0;
+    }
+
+    /// The outages, the parts of the failover, and the leaders. Returns the lower edge.
+    fn lanes(&self, drawing: &mut Drawing, x: Scale, y: f64) -> f64 {
+        let (fault, phases) = (self.fault, self.fault.phases());
+        let ink = |part| match part {
+            PhaseKind::Detection => palette::PHASES[0],
+            PhaseKind::Election | PhaseKind::DetectionAndElection => palette::PHASES[1],
+            PhaseKind::Return => palette::PHASES[2],
+        };
+        let instant = match fault.uncertainty_ms() > 0.0 {
+            true => format!("{} took effect within {}", fault.kind, time(fault.uncertainty_ms())),
+            false => fault.kind.clone(),
+        };
+        let labels = Vec::from_iter(
+            phases.iter().map(|one| format!("{} {}", one.part.label(), times(one.ms.0, one.ms.1))),
+        );
+        let mut legend = vec![(Mark::Fill, palette::FAULT, instant.as_str())];
+        legend.extend(
+            phases.iter().zip(&labels).map(|(one, label)| (Mark::Fill, ink(one.part), label.as_str())),
+        );
+        plot::heading(drawing, y, if phases.is_empty() { "Fault" } else { "Failover" }, &legend);
+
+        let mut top = y + 8.0;
+        let mut lane = |drawing: &mut Drawing, name: &str, bars: Vec<(f64, f64, Ink, String)>| {
+            if !bars.is_empty() {
+                drawing.say(name, (LEFT - 8.0, top + 15.0), Anchor::End, palette::QUIET);
+                self.mark_fault(drawing, &Plot { x, y: Scale::linear((0.0, 1.0), (top + LANE, top)) });
+                bars.iter().for_each(|one| bar(drawing, &x, top, one));
+                top += LANE;
+            }
+        };
+        let outages = std::iter::once(&fault.unavailable).chain(fault.later_outage());
+        let outages = outages.filter(|one| !one.nobody_waited() && one.stretch.from_s < self.range.1);
+        let outages = outages
+            .map(|one| (one.stretch.from_s, one.stretch.to_s, palette::DOWNTIME, words::unavailable(one)));
+        lane(drawing, "downtime", outages.collect());
+        lane(
+            drawing,
+            "phases",
+            phases.iter().map(|one| (one.from_s, one.to_s, ink(one.part), String::new())).collect(),
+        );
+        lane(drawing, "leader", self.leaders());
+        top
+    }
+
+    fn leaders(&self) -> Vec<(f64, f64, Ink, String)> {
+        let (fault, ids) = (self.fault, self.run.node_ids());
+        let tenure = |node: u64, term: u64, from_s: f64, to_s: f64| {
+            let term = if term == 0 { String::new() } else { format!(" · term {term}") };
+            (
+                from_s,
+                to_s,
+                palette::node(ids.iter().position(|id| *id == node).unwrap_or(0)),
+                fault.label(node) + &term,
+            )
+        };
+        let until_s = if fault.elect == Elect::NotLeader { self.range.1 } else { fault.asked_s };
+        let mut bars =
+            Vec::from_iter(fault.leader_before.map(|(node, term)| tenure(node, term, self.range.0, until_s)));
+        let leaders = self.run.events.iter().filter(|event| event.event == loadgen_record::EventKind::Leader);
+        for event in
+            leaders.filter(|event| fault.asked_s < event.completed_s && event.completed_s < self.range.1)
+        {
+            if let Some(last) = bars.last_mut() {
+                last.1 = last.1.min(event.completed_s);
+            }
+            bars.push(tenure(event.node, event.term.unwrap_or(0), event.completed_s, self.range.1));
+        }
+        bars
+    }
+
+    /// The time in which the fault took effect, and its heal.
+    fn mark_fault(&self, drawing: &mut Drawing, plot: &Plot) {
+        plot.band(drawing, (self.fault.asked_s, self.fault.injected_s), palette::FAULT.thin(0.25));
+        plot.upright(drawing, self.fault.asked_s, false, palette::FAULT);
+        if let Some(at_s) = self.healed_s() {
+            plot.upright(drawing, at_s, true, palette::FAULT);
+        }
+    }
+
+    fn healed_s(&self) -> Option<f64> {
+        self.fault.healed_s.filter(|at_s| *at_s < self.range.1)
+    }
+
+    /// Bins that suit the rate. They have edges where the outage begins and ends, so that it shows however short it is.
+    fn columns(&self) -> Vec<Column> {
+        let ((from_s, to_s), Stretch { from_s: began_s, to_s: ended_s, .. }) =
+            (self.range, self.outage.stretch);
+        // A whole number of gaps, or a constant rate would alternate between two heights.
+        let width_s = ((to_s - from_s) / MAX_BINS * self.rate).max(BIN_REQUESTS).ceil() / self.rate;
+        let count = |length_s: f64| (length_s / width_s).max(0.0) as u32;
+        // The answers at both ends of the outage belong to the bins beside it.
+        let (began_s, ended_s) = (began_s + 1e-9, (ended_s - 1e-9).max(began_s + 1e-9));
+        let inside = count(ended_s - began_s).max(1);
+        let before = (1..=count(began_s - from_s)).rev().map(|bin| began_s - f64::from(bin) * width_s);
+        let during =
+            (0..inside).map(|bin| began_s + (ended_s - began_s) * f64::from(bin) / f64::from(inside));
+        let after = (0..=count(to_s - ended_s)).map(|bin| ended_s + f64::from(bin) * width_s);
+        let mut edges = Vec::from_iter(before.chain(during).chain(after));
+        edges.dedup();
+        let mut columns = Vec::from_iter(edges.windows(2).map(|pair| Column::between(pair[0], pair[1])));
+        let longest_s = self.run.totals().max_wait_ns as f64 / 1e9;
+        for operation in self
+            .run
+            .rows()
+            .due_between(from_s - longest_s, to_s)
+            .iter()
+            .filter(|one| concerns(self.outage, one))
+        {
+            let at_s = operation.done_s().unwrap_or(operation.due_s());
+            let place = edges.partition_point(|edge| *edge <= at_s).checked_sub(1);
+            if let Some(column) = place.and_then(|place| columns.get_mut(place)) {
+                column.add(operation.outcome);
             }
         }
-        plot.frame(&mut drawing);
-        name_panel(&mut drawing, top, format!("{name}, {}", thousands(*count)));
+        columns
     }
-    strip.draw(&mut drawing, 67.0, &all);
-    plot::time_axis(&mut drawing, &x, bottom, "time since the fault (ms)");
-    drawing.height = bottom + 50.0;
-    drawing
-}
 
-/// How long a user waited, answered or not, ms; `None` if there was no end.
-fn waited(operation: &Operation) -> Option<f64> {
-    operation.done_ns().map(|done| (done - operation.due_ns) as f64 / 1e6)
-}
-
-/// The name, the kinds and the number of operations of each panel, the most frequent first. Rare kinds share a panel if
-/// there are many.
-fn panels(
-    seen: impl Iterator<Item = Operation>,
-    names: OperationNames,
-) -> Vec<(&'static str, Vec<OperationId>, u64)> {
-    let mut counts = [0; OperationId::COUNT];
-    seen.for_each(|operation| counts[operation.kind.index()] += 1);
-    let kinds = OperationId::all().zip(counts).filter(|(_, count)| *count > 0);
-    let mut panels: Vec<_> = kinds.map(|(kind, count)| (names.of(kind), vec![kind], count)).collect();
-    panels.sort_by_key(|(.., count)| std::cmp::Reverse(*count));
-    if panels.len() > MAX_PANELS {
-        let rare = panels.split_off(MAX_PANELS - 1);
-        let count = rare.iter().map(|(.., count)| count).sum();
-        panels.push(("others", rare.into_iter().flat_map(|(_, kinds, _)| kinds).collect(), count));
+    fn throughput(&self, drawing: &mut Drawing, x: Scale, y: f64) -> f64 {
+        let columns = self.columns();
+        let seen =
+            OutcomeKind::ALL.into_iter().filter(|kind| columns.iter().any(|column| column.rate(*kind) > 0.0));
+        let mut legend = Vec::from_iter(seen.map(|kind| (Mark::Fill, outcome_ink(kind), kind.name())));
+        legend.push((Mark::Dashes, palette::OFFERED, "offered before the fault"));
+        legend.extend(self.healed_s().map(|_| (Mark::Dashes, palette::FAULT, "healed")));
+        let what = self.outage.operation.map_or("requests".to_owned(), |kind| {
+            plot::shortened(
+                &format!("{} requests", self.run.scenario.operation_name(kind)),
+                13.0,
+                true,
+                200.0,
+            )
+        });
+        plot::heading(drawing, y, &format!("Throughput ({what}/s)"), &legend);
+        let ceiling = timeline::ceiling(&[(0.0, self.rate)], columns.iter().map(Column::total));
+        let plot = Plot { x, y: Scale::linear((0.0, ceiling), (y + 12.0 + HEIGHT, y + 12.0)) };
+        plot.linear_grid(drawing, 4, plot::count);
+        timeline::stack(drawing, &plot, &columns);
+        drawing.dashes(
+            &[plot.at(self.range.0, self.rate), plot.at(self.range.1, self.rate)],
+            (6.0, 3.5),
+            1.5,
+            palette::OFFERED,
+        );
+        self.mark_fault(drawing, &plot);
+        timeline::bursts(
+            drawing,
+            &plot,
+            columns.iter().map(|column| (column, column.total(), palette::TEXT)),
+        );
+        plot.frame(drawing);
+        y + 12.0 + HEIGHT
     }
-    panels
+
+    /// Each request is a point: when it was due, and how long its user waited.
+    fn latency(&self, drawing: &mut Drawing, x: Scale, y: f64) -> f64 {
+        let seen = self.run.rows().due_between(self.range.0, self.range.1);
+        let every = seen.len().div_ceil(MAX_POINTS).max(1);
+        let points = seen.iter().step_by(every).filter_map(|one| Some((one, milliseconds(one.wait_ns()?))));
+        let (own, others): (Vec<_>, Vec<_>) = points.partition(|(one, _)| concerns(self.outage, one));
+        let outcomes =
+            OutcomeKind::ALL.into_iter().filter(|kind| own.iter().any(|(one, _)| one.outcome == *kind));
+        let mut legend = Vec::from_iter(outcomes.map(|kind| (Mark::Dot, outcome_ink(kind), kind.name())));
+        legend.extend((!others.is_empty()).then_some((
+            Mark::Dot,
+            palette::OTHERS,
+            "other kinds of requests",
+        )));
+        let which = if every == 1 { "each request".to_owned() } else { format!("1 in {every} requests") };
+        plot::heading(drawing, y, &format!("Latency of {which}, at the time when it was due"), &legend);
+        let bounds = logarithmic_bounds(own.iter().chain(&others).map(|(_, ms)| *ms));
+        let plot = Plot { x, y: Scale::logarithmic(bounds, (y + 12.0 + HEIGHT, y + 12.0)) };
+        plot.decade_grid(drawing, duration);
+        self.mark_fault(drawing, &plot);
+        let radius = if own.len() > 400 { 2.0 } else { 3.5 };
+        others.iter().for_each(|(one, ms)| drawing.dot(plot.at(one.due_s(), *ms), 2.0, palette::OTHERS));
+        own.iter()
+            .for_each(|(one, ms)| drawing.dot(plot.at(one.due_s(), *ms), radius, outcome_ink(one.outcome)));
+        plot.frame(drawing);
+        y + 12.0 + HEIGHT
+    }
 }
 
-/// Writes the title into the corner of a panel.
-fn name_panel(drawing: &mut Drawing, top: f64, text: String) {
-    let label = Text {
-        text,
-        x: LEFT + 8.0,
-        y: top + 14.0,
+fn concerns(outage: &Unavailable, operation: &Operation) -> bool {
+    outage.operation.is_none_or(|kind| kind == operation.kind)
+}
+
+/// A bar of a lane, with its label if that fits into it.
+fn bar(drawing: &mut Drawing, x: &Scale, top: f64, (from_s, to_s, ink, label): &(f64, f64, Ink, String)) {
+    let (left, right) = (x.at(*from_s), x.at(*to_s));
+    drawing.rect(left, top + 2.0, right.max(left + 1.5), top + LANE - 2.0, *ink);
+    let (x, y) = ((left + right) / 2.0, top + 15.0);
+    let text = Text {
+        text: label.clone(),
+        x,
+        y,
         size: 12.0,
         bold: true,
-        anchor: Anchor::Start,
-        ink: palette::TEXT,
+        anchor: Anchor::Middle,
+        ink: palette::PAPER,
     };
-    let (left, right) = label.extent();
-    drawing.rect(left - 3.0, top + 2.0, right + 3.0, top + 18.0, palette::PAPER.thin(0.85));
-    drawing.text(label);
-}
-
-/// The displayed range: the outage in the title, and as much time on either side. It includes the fault, unless that
-/// was long
-/// before.
-pub(super) fn range(fault: &Failover) -> (f64, f64) {
-    let (start, stretch) = (fault.injected_s, &fault.main_stretch().stretch);
-    let from = if stretch.from_s > start + FAR_S { stretch.from_s } else { start.min(stretch.from_s) };
-    let to = stretch.to_s.max(from);
-    let length = (to - from).clamp(0.1, 10.0);
-    (from - length.max(0.2), to + length.max(0.3) * 1.5)
-}
-
-/// `which` says which of several faults it is; it may be empty.
-fn title(assessment: &Assessment, fault: &Failover, which: &str) -> String {
-    let nodes = fault.node_names();
-    let mut title = format!("{} of {}", fault.kind, fault.victim());
-    if fault.victim() != nodes {
-        title.push_str(&format!(" ({nodes})"));
+    if !label.is_empty() && text.extent().0 > left + 3.0 {
+        drawing.text(text);
     }
-    title.push_str(", close-up");
-    title.push_str(which);
-    let main = fault.main_stretch();
-    title.push_str(&format!("; {}", effect(assessment, fault)));
-    if main.stretch.from_s > fault.injected_s + FAR_S && !assessment.was_overloaded(fault) {
-        title.push_str(&format!(", {:.1} s later", main.stretch.from_s - fault.injected_s));
-    }
-    title
-}
-
-/// The effect of the fault on waiting users.
-fn effect(assessment: &Assessment, fault: &Failover) -> String {
-    if assessment.was_overloaded(fault) {
-        return crate::words::OVERLOADED.to_owned();
-    }
-    let main = fault.main_stretch();
-    words::insignificance(main).unwrap_or_else(|| words::label(main))
-}
-
-/// Points are small, so the pale colour of answered operations would be invisible.
-fn point_ink(kind: OutcomeKind) -> palette::Ink {
-    match kind {
-        OutcomeKind::Ok => palette::P50,
-        other => super::theme::outcome_ink(other),
-    }
-}
-
-/// The events within the displayed range.
-fn notes(fault: &Failover, (from, to): (f64, f64)) -> Vec<Note> {
-    let start = fault.injected_s;
-    let moment = |at_s: f64, text: String, ink| Note { from: at_s, to: at_s, text, bracket: false, ink };
-    let main = fault.main_stretch();
-    // An outage is only marked if it is distinguishable from noise.
-    let outage = (main.is_distinguishable() != Some(false)).then(|| unavailable_note(main));
-    let mut notes: Vec<Note> = outage.into_iter().collect();
-    notes.extend([moment(start, format!("{} {}", fault.kind, fault.node_names()), palette::FAULT_TEXT)]);
-    if let Elect::After { ms, node, term } = fault.elect {
-        let term = if term == 0 { String::new() } else { format!(" (term {term})") };
-        notes.push(moment(
-            start + ms / 1e3,
-            format!("{} elected after {}{term}", fault.label(node), time(ms)),
-            palette::TEXT,
-        ));
-    }
-    // 0 means that nothing was noticeable, and would be drawn before the election.
-    if let Some(ms) = fault.recover.ms().filter(|ms| *ms > 0.0) {
-        notes.push(moment(start + ms / 1e3, format!("recovered after {}", time(ms)), palette::AFTER));
-    }
-    if let Some(healed) = fault.healed_s {
-        notes.push(moment(healed, "healed".to_owned(), palette::AFTER));
-    }
-    notes.retain(|n| n.to >= from && n.from <= to);
-    for note in &mut notes {
-        note.from = (note.from - start) * 1e3;
-        note.to = (note.to - start) * 1e3;
-    }
-    notes
 }

@@ -6,7 +6,7 @@ use evaluation_drawing::{
     palette::{self, Ink},
 };
 use evaluation_run::RunDirectory;
-use loadgen_record::{quantity::duration, statistics::Distribution};
+use loadgen_record::{quantity::time, statistics::Distribution};
 
 use super::{
     Sketch,
@@ -54,7 +54,8 @@ pub fn is_drawn(kind: &KindFigures) -> bool {
 }
 
 pub(super) fn sketch(_: &RunDirectory, Assessment { kinds, .. }: &Assessment) -> Vec<Sketch> {
-    draw(kinds).map(|drawing| Sketch::new("ecdf", caption(kinds), drawing)).into_iter().collect()
+    let caption = format!("CDF of downtime and election time, by fault type: {}.", result(kinds));
+    draw(kinds).map(|drawing| Sketch::new("ecdf", caption, drawing)).into_iter().collect()
 }
 
 /// A panel for each kind with enough faults; `None` if there is none.
@@ -62,22 +63,21 @@ fn draw(kinds: &[KindFigures]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = kinds.iter().filter(|kind| is_drawn(kind)).map(panel).collect();
     (!panels.is_empty()).then(|| {
         let mut drawing = Drawing::new();
-        drawing.head("Failover time by fault type (CDF)", (LEFT, 28.0), 15.0);
-        stack(&mut drawing, 58.0, &panels);
+        let details =
+            "Each step is one fault; the curves show the share of the faults with at most this duration";
+        let y = plot::title(&mut drawing, &result(kinds), &[details.to_owned()]);
+        stack(&mut drawing, y + 30.0, &panels);
         drawing
     })
 }
 
-/// A description for readers who cannot see the figure: `kill, 100 faults: median 12 ms, p99 45 ms, worst 51 ms`.
-fn caption(kinds: &[KindFigures]) -> String {
+/// `downtime after kill, 100 faults: median 12 ms, p99 45 ms, worst 51 ms`.
+fn result(kinds: &[KindFigures]) -> String {
     let sentences = kinds.iter().filter(|kind| is_drawn(kind)).map(|kind| {
         let marks = MARKS.map(|(name, q)| format!("{name} {}", at(&kind.unavailable, q)));
         format!("{}, {} faults: {}", kind.kind, kind.faults, marks.join(", "))
     });
-    format!(
-        "CDF of downtime and election time, by fault type. Downtime: {}.",
-        sentences.collect::<Vec<_>>().join("; ")
-    )
+    format!("downtime after {}", Vec::from_iter(sentences).join("; "))
 }
 
 fn panel(kind: &KindFigures) -> Panel<'_> {
@@ -88,10 +88,10 @@ fn panel(kind: &KindFigures) -> Panel<'_> {
         };
         (mark, ink, text)
     };
-    let mut legend = vec![entry(Mark::Line, palette::DURING, "downtime", &kind.unavailable)];
+    let mut legend = vec![entry(Mark::Line, palette::DOWNTIME, "downtime", &kind.unavailable)];
     let mut curves = vec![Curve {
         values: &kind.unavailable,
-        ink: palette::DURING,
+        ink: palette::DOWNTIME,
         dashed: false,
         marks: Some(String::new()),
     }];
@@ -100,8 +100,8 @@ fn panel(kind: &KindFigures) -> Panel<'_> {
         curves.push(Curve { values: &kind.noise, ink: palette::QUIET, dashed: true, marks: None });
     }
     if kind.elect.count() > 0 {
-        legend.push(entry(Mark::Dashes, palette::P50, "election", &kind.elect));
-        curves.push(Curve { values: &kind.elect, ink: palette::P50, dashed: true, marks: None });
+        legend.push(entry(Mark::Dashes, palette::PHASES[1], "election, at most", &kind.elect));
+        curves.push(Curve { values: &kind.elect, ink: palette::PHASES[1], dashed: true, marks: None });
     }
     Panel { title: format!("{}: {} faults", kind.kind, kind.faults), legend, curves, medians: Vec::new() }
 }
@@ -175,8 +175,7 @@ fn at(values: &Distribution, q: f64) -> String {
     match values.quantile(q) {
         None => "–".to_owned(),
         Some(value) if value.is_infinite() => "never ended".to_owned(),
-        // Nobody can see anything finer than a tenth of a millisecond.
-        Some(value) => duration((value * 10.0).round() / 10.0),
+        Some(value) => time(value),
     }
 }
 

@@ -73,7 +73,7 @@ pub fn draw(drawing: &mut Drawing, top: f64, name: &str, look: Look, x: &Scale, 
     let edges: Vec<(f64, f64)> = bars
         .iter()
         .map(|Bar { fault, .. }| {
-            let left = x.at(fault.injected_s);
+            let left = x.at(fault.asked_s);
             (left, x.at(fault.healed_s.unwrap_or(end_s)).max(left + 2.0))
         })
         .collect();
@@ -125,7 +125,7 @@ pub fn lasted(fault: &Failover) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use evaluation_analysis::failover::analyse;
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
 
     use super::*;
 

@@ -14,6 +14,7 @@ use evaluation_run::RunDirectory;
 use loadgen_record::quantity::{counted, duration};
 
 use super::{
+    columns,
     plot::{self, Mark, Plot},
     scale::Scale,
 };
@@ -27,7 +28,7 @@ const MARKS: f64 = 7.0;
 /// Draws the panel, with its heading at `y`. Returns its lower edge.
 pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
     let end_s = x.values().1;
-    let (map, [p99, p50]) = measure(run, assessment.total.latencies.count(), [0.99, 0.5], end_s);
+    let (map, [p99, p50]) = measure(run, assessment, [0.99, 0.5], end_s);
     let lines = [("p99", p99, palette::P99), ("p50", p50, palette::MEDIAN)].map(|(name, line, ink)| {
         let label = line.as_ref().map(|line| format!("{name} per {}", duration(line.width_s * 1e3)));
         (line, label, ink)
@@ -35,10 +36,10 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
     let scale = colour_scale(&map);
     let mut legend: Vec<_> = scale.iter().map(|(ink, label)| (Mark::Fill, *ink, label.as_str())).collect();
     if map.columns.iter().any(|column| column.unanswered > 0) {
-        legend.push((Mark::Fill, palette::FAULT, "errors"));
+        legend.push((Mark::Fill, palette::FAILED, "errors"));
     }
     legend.extend(lines.iter().filter_map(|(_, label, ink)| Some((Mark::Line, *ink, label.as_deref()?))));
-    plot::heading(drawing, y, "Latency heatmap", &legend);
+    plot::heading(drawing, y, "Latency of the successes", &legend);
 
     let top = y + 14.0 + MARKS;
     let (low, high) = map.used_rows().map_or((1.0, 10.0), |(low, high)| (edge_ms(low), edge_ms(high)));
@@ -60,12 +61,13 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
 /// The heat map and the lines of these quantiles, from one pass.
 fn measure(
     run: &RunDirectory,
-    answered: usize,
+    assessment: &Assessment,
     quantiles: [f64; 2],
     end_s: f64,
 ) -> (HeatMap, [Option<QuantileLine>; 2]) {
     let buckets = (end_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
-    let joined = buckets.div_ceil(MAX_COLUMNS);
+    let joined = buckets.div_ceil(MAX_COLUMNS).max(columns::joined(&assessment.series));
+    let answered = assessment.total.latencies.count();
     let mut map = HeatMap::new(buckets.div_ceil(joined), joined as f64 * BUCKET_S);
     let mut lines = quantiles.map(|q| Maker::with_precision(answered, q, end_s, run.precision()));
     for operation in run.rows() {
@@ -106,7 +108,7 @@ fn cells(drawing: &mut Drawing, plot: &Plot, map: &HeatMap) {
 /// Draws marks above the panel where operations were due that were not answered.
 fn marks(drawing: &mut Drawing, plot: &Plot, map: &HeatMap) {
     let (top, _) = plot.edges();
-    let inks = map.columns.iter().map(|column| (column.unanswered > 0).then_some(palette::FAULT));
+    let inks = map.columns.iter().map(|column| (column.unanswered > 0).then_some(palette::FAILED));
     runs(inks, |from, to, ink| {
         let [left, right] = [from, to].map(|column| plot.x.at(column as f64 * map.width_s));
         drawing.rect(left, top - MARKS, right.max(left + 1.5), top - 1.0, ink);

@@ -24,8 +24,8 @@ const MIN_COLUMN_S: f64 = 0.25;
 const LOW_MS: f64 = 0.1;
 
 const PROBES: [(MachineMetric, Ink, &str); 2] = [
-    (MachineMetric::SyncMs, palette::P50, "max fsync latency"),
-    (MachineMetric::TimerLateMs, palette::P99, "max timer delay"),
+    (MachineMetric::SyncMs, palette::MACHINE[0], "max fsync latency"),
+    (MachineMetric::TimerLateMs, palette::MACHINE[1], "max timer delay"),
 ];
 
 /// Draws the lane below `y`, if the machine was measured. Returns the lower edge of what is drawn by then.

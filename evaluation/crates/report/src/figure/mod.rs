@@ -2,13 +2,14 @@
 
 mod capacity;
 mod closeup;
+mod cluster_size;
 mod columns;
 mod ecdf;
 mod executions;
 mod experiment;
-mod goodput;
 mod lane;
 mod latency;
+mod line;
 mod machine;
 mod nodes;
 mod overlay;
@@ -16,20 +17,23 @@ mod percentiles;
 mod plot;
 mod quota;
 mod scale;
+mod shares;
 mod stages;
 mod strip;
 pub(crate) mod tenure;
 pub(crate) mod theme;
+mod throughput;
 mod timeline;
 
 pub use capacity::{CapacityPoint, capacity};
 pub use drawing::Drawing;
 pub use ecdf::LEAST as LEAST_FOR_ECDF;
-pub use experiment::{Line, LoadPoint, NodeTasks};
+pub use experiment::answer;
+pub use line::{DowntimeContext, Line, NodeTasks};
 pub use overlay::Trace;
 pub use paint::PaintError;
 
-use evaluation_analysis::assessment::Assessment;
+use evaluation_analysis::{assessment::Assessment, findings::Rule};
 use evaluation_drawing::{drawing, paint, palette};
 use evaluation_run::{RunDirectory, parallel};
 
@@ -84,11 +88,31 @@ const FIGURES: &[Draw] = &[
     timeline::sketch,
     closeup::sketch,
     percentiles::sketch,
-    goodput::sketch,
+    experiment::of_run,
     nodes::sketch,
     quota::sketch,
     stages::sketch,
 ];
+
+/// The name of the figure that answers the question of a run's scenario.
+pub fn lead(assessment: &Assessment) -> &'static str {
+    let faults = &assessment.failovers;
+    let has_bug =
+        assessment.failures().any(|finding| matches!(finding.rule, Rule::Check(_) | Rule::Property(..)));
+    if has_bug || assessment.total.offered == 0 {
+        "timeline"
+    } else if assessment.kinds.iter().any(ecdf::is_drawn) {
+        "ecdf"
+    } else if faults.len() == 1 {
+        "fault-0"
+    } else if faults.is_empty() && assessment.curve().knee.is_some() {
+        "goodput"
+    } else if faults.is_empty() && assessment.load.is_mostly_tasks() && assessment.load.evenness().is_some() {
+        "shares"
+    } else {
+        "timeline"
+    }
+}
 
 /// Draws and paints every figure of a run.
 ///
@@ -130,14 +154,13 @@ pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintEr
     paint_all(sketches.into_iter().map(|sketch| sketch.with_caveat(caveat)))
 }
 
-/// Draws and paints the figures that compare the combinations of an experiment, up to [`MAX_TRACES`]. If there is a
-/// `caveat`,
-/// every figure has it.
+/// Draws and paints the figures that compare the combinations of an experiment. Those with a colour for each show up to
+/// [`MAX_TRACES`]. If there is a `caveat`, every figure has it.
 ///
 /// # Errors
 /// If one cannot be painted.
 pub fn experiment(lines: &[Line], caveat: Option<&str>) -> Result<Vec<Figure>, PaintError> {
-    let sketches = experiment::sketches(&lines[..lines.len().min(MAX_TRACES)]);
+    let sketches = experiment::sketches(lines);
     paint_all(sketches.into_iter().map(|sketch| sketch.with_caveat(caveat)))
 }
 

@@ -30,8 +30,6 @@ const HEIGHT: f64 = 92.0;
 const GAP: f64 = 16.0;
 /// The width of the lines over time.
 const LINE: f64 = 1.4;
-/// Maximum number of characters in a row of the legend, however narrow they are.
-const MAX_LETTERS: usize = 400;
 /// The height of a row of the legend.
 const ROW: f64 = 20.0;
 /// The maximum number of lanes per run. If there are more overlapping faults, they share the last lane.
@@ -56,7 +54,7 @@ pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
     let x = Scale::linear((0.0, buckets as f64 * BUCKET_S), (LEFT, RIGHT));
     let labels: Vec<String> = traces.iter().map(|t| t.label.clone()).collect();
     let mut drawing = Drawing::new();
-    let mut y = heading(&mut drawing, title, &labels) + 32.0;
+    let mut y = heading(&mut drawing, title, &[], &labels) + 32.0;
     y = rates(&mut drawing, traces, x, y);
     for (quantile, name) in [(0.99, "p99"), (0.5, "p50")] {
         y = latencies(&mut drawing, traces, x, y, quantile, name);
@@ -74,7 +72,7 @@ pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
     let parts: Vec<Part> = traces.iter().enumerate().map(part).collect();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
     let mut drawing = Drawing::new();
-    let y = heading(&mut drawing, "Latency by percentile, without warm-up", &labels);
+    let y = heading(&mut drawing, "Latency of the successes by percentile, without warm-up", &[], &labels);
     let bottom = percentiles::chart(&mut drawing, y + 14.0, &parts);
     drawing.height = bottom + 50.0;
     drawing
@@ -110,7 +108,7 @@ pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = names.into_iter().map(panel).collect();
     let labels: Vec<String> = traces.iter().map(|t| t.label.clone()).collect();
     let mut drawing = Drawing::new();
-    let y = heading(&mut drawing, "Failover time by fault type (CDF)", &labels);
+    let y = heading(&mut drawing, "Failover time by fault type (CDF)", &[], &labels);
     ecdf::stack(&mut drawing, y + 32.0, &panels);
     Some(drawing)
 }
@@ -121,28 +119,13 @@ fn drawn<'a>(trace: &Trace<'a>) -> impl Iterator<Item = &'a KindFigures> + use<'
 }
 
 /// Draws the title, and below it a row for each run. Returns the lower edge.
-pub(super) fn heading(drawing: &mut Drawing, title: &str, labels: &[String]) -> f64 {
-    drawing.head(title, (LEFT, 28.0), 15.0);
-    let mut y = 34.0;
+pub(super) fn heading(drawing: &mut Drawing, title: &str, details: &[String], labels: &[String]) -> f64 {
+    let mut y = plot::title(drawing, title, details) + 4.0;
     for (place, label) in labels.iter().enumerate() {
         y += ROW;
         drawing.line(vec![(LEFT, y - 4.5), (LEFT + 22.0, y - 4.5)], 3.0, palette::run(place));
-        let mut text = Text {
-            text: label.chars().take(MAX_LETTERS).collect(),
-            x: LEFT + 32.0,
-            y,
-            size: 12.0,
-            bold: false,
-            anchor: Anchor::Start,
-            ink: palette::TEXT,
-        };
-        // The name of a run can have any length. What does not fit is cut off.
-        while text.extent().1 > RIGHT {
-            text.text.truncate(text.text.trim_end_matches('…').trim_end().len());
-            text.text.pop();
-            text.text.push('…');
-        }
-        drawing.text(text);
+        let label = plot::shortened(label, 12.0, false, RIGHT - LEFT - 32.0);
+        drawing.say(label, (LEFT + 32.0, y), Anchor::Start, palette::TEXT);
     }
     y
 }
@@ -181,7 +164,7 @@ fn rates(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
         }
         let scheduled: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
         drawing.dashes(&scheduled, (6.0, 3.5), 1.5, palette::OFFERED);
-        let rated = columns.iter().map(|column| (column.from_s, goodput(column), palette::run(place)));
+        let rated = columns.iter().map(|column| (column, goodput(column), palette::run(place)));
         timeline::bursts(drawing, &plot, rated);
         plot.frame(drawing);
     })
@@ -317,6 +300,6 @@ fn wordings(fault: &Failover, trace: &Trace<'_>) -> Vec<String> {
     let what = format!("{} {}", fault.kind, fault.node_names());
     let length = lane::lasted(fault).unwrap_or_else(|| "never healed".to_owned());
     let main = fault.main_stretch();
-    let gap = crate::words::insignificance(main).unwrap_or_else(|| timeline::unavailable_note(main).text);
+    let gap = crate::words::insignificance(main).unwrap_or_else(|| timeline::outage_note(fault, main).text);
     vec![format!("{what} · {length} · {gap}"), format!("{what} · {length}"), what]
 }

@@ -72,7 +72,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     if parts.iter().all(|part| part.latencies.count() == 0) {
         return Vec::new();
     }
-    let all = Sketch::new("percentiles", caption(&parts), draw(&parts));
+    let all = Sketch::new("percentiles", caption(&parts), draw(&parts, assessment));
     std::iter::once(all).chain(by_name(run, assessment)).collect()
 }
 
@@ -81,7 +81,8 @@ fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     const IN_A_PANEL: usize = 5;
     let busiest = crate::tables::busiest(assessment);
     let named = run.scenario.operation_names().own().filter(|(kind, _)| busiest.contains(kind));
-    let tallies = named.filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?)));
+    let tallies =
+        named.filter_map(|(kind, name)| Some((name, &assessment.load.by_operation.get(&kind)?.due)));
     let parts = tallies.filter(|(_, tally)| tally.ok > 0).enumerate().map(|(place, (name, tally))| Part {
         name: name.to_owned(),
         ink: palette::run(place % IN_A_PANEL),
@@ -95,7 +96,7 @@ fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     } else {
         "each request"
     };
-    drawing.head(format!("Latency by percentile, for {which}"), (LEFT, 28.0), 15.0);
+    drawing.head(format!("Latency of the successes after the warm-up, for {which}"), (LEFT, 28.0), 15.0);
     let mut top = 0.0;
     for panel in parts.chunks(IN_A_PANEL) {
         let legend: Vec<_> = panel.iter().map(|part| (Mark::Line, part.ink, part.name.as_str())).collect();
@@ -115,14 +116,16 @@ fn caption(parts: &[Part]) -> String {
     format!("Latency by percentile; {}.", told.collect::<Vec<_>>().join("; "))
 }
 
-fn draw(parts: &[Part]) -> Drawing {
+fn draw(parts: &[Part], assessment: &Assessment) -> Drawing {
     let mut drawing = Drawing::new();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
     let legend: Vec<(Mark, Ink, &str)> =
         parts.iter().zip(&labels).map(|(part, label)| (Mark::Line, part.ink, label.as_str())).collect();
-    drawing.head("Latency by percentile, without warm-up", (LEFT, 28.0), 15.0);
-    plot::heading(&mut drawing, 56.0, "Latency", &legend);
-    let bottom = chart(&mut drawing, 72.0, parts);
+    let result =
+        format!("Latency after the warm-up: {}", crate::words::percentiles(&assessment.load.all.due));
+    let y = plot::title(&mut drawing, &result, &[]);
+    plot::heading(&mut drawing, y + 28.0, "Latency by percentile", &legend);
+    let bottom = chart(&mut drawing, y + 44.0, parts);
     drawing.height = bottom + 50.0;
     drawing
 }
@@ -161,13 +164,13 @@ pub fn chart(drawing: &mut Drawing, top: f64, parts: &[Part]) -> f64 {
 }
 
 fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
-    let Some(first) = failovers.first().map(|f| f.injected_s) else {
+    let Some(first) = failovers.first().map(|f| f.asked_s) else {
         return vec![Part::whole("whole run", palette::BEFORE, run)];
     };
     // Operations that were in flight when the fault was injected count as disturbed, although they were due before.
     // Each entry has the start of an operation, and the latest end of all operations up to this one.
     let mut lasted: Vec<(f64, f64)> =
-        failovers.iter().map(|f| (f.injected_s, f.settled_s.unwrap_or(f.until_s))).collect();
+        failovers.iter().map(|f| (f.asked_s, f.settled_s.unwrap_or(f.until_s))).collect();
     lasted.sort_by(|a, b| a.0.total_cmp(&b.0));
     for place in 1..lasted.len() {
         lasted[place].1 = lasted[place].1.max(lasted[place - 1].1);

@@ -3,9 +3,11 @@
 use evaluation_analysis::failover::Failover;
 use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text, WIDTH},
+    font::text_width,
     palette::{self, Ink},
 };
-use loadgen_record::quantity::duration;
+use evaluation_run::escape;
+use loadgen_record::quantity::{duration, thousands};
 
 use super::scale::{Scale, decade_ticks, linear_ticks, logarithmic_ticks};
 
@@ -16,6 +18,9 @@ pub const MANY_FAULTS: usize = 24;
 pub const LEFT: f64 = 76.0;
 /// Where panels end, right.
 pub const RIGHT: f64 = WIDTH - 36.0;
+
+/// More characters fit into no title, however narrow they are.
+const MAX_LETTERS: usize = 600;
 
 /// How one entry of a legend looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +33,8 @@ pub enum Mark {
     Dashes,
     /// A point.
     Dot,
+    /// A ring around a point.
+    Ring,
 }
 
 /// A panel with both its axes.
@@ -151,10 +158,72 @@ pub fn plain(value: f64) -> String {
     if text == "-0" { "0".to_owned() } else { text.to_owned() }
 }
 
+/// The title of a figure, which states its result, and smaller lines below it. Returns the last baseline.
+pub fn title(drawing: &mut Drawing, result: &str, details: &[String]) -> f64 {
+    let mut letters = result.chars();
+    let result = String::from_iter(letters.next().into_iter().flat_map(char::to_uppercase).chain(letters));
+    let mut y = 6.0;
+    for line in wrap(&result, 17.0, true) {
+        y += 23.0;
+        drawing.head(line, (LEFT, y), 17.0);
+    }
+    for line in details.iter().flat_map(|detail| wrap(detail, 12.0, false)) {
+        y += 18.0;
+        drawing.say(line, (LEFT, y), Anchor::Start, palette::QUIET);
+    }
+    y
+}
+
+/// Breaks a text into lines as wide as a panel. What does not fit into three is left out.
+fn wrap(text: &str, size: f64, bold: bool) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in escape::line(&String::from_iter(text.chars().take(MAX_LETTERS))).split_whitespace() {
+        match lines
+            .last_mut()
+            .filter(|line| text_width(&format!("{line} {word}"), size, bold) <= RIGHT - LEFT)
+        {
+            Some(line) => *line += &format!(" {word}"),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    if lines.len() > 3 {
+        let rest = lines.split_off(2).join(" ");
+        lines.push(rest);
+    }
+    lines.iter().map(|line| shortened(line, size, bold, RIGHT - LEFT)).collect()
+}
+
+/// As much of a text as fits this width, pixels. Users' names can have any length.
+pub fn shortened(text: &str, size: f64, bold: bool, width: f64) -> String {
+    let mut text = escape::line(&String::from_iter(text.chars().take(MAX_LETTERS)));
+    while text_width(&text, size, bold) > width && text != "…" {
+        text.truncate(text.trim_end_matches('…').trim_end().len());
+        text.pop();
+        text.push('…');
+    }
+    text
+}
+
+/// The labels of an axis of rates.
+pub fn count(value: f64) -> String {
+    if value.fract() == 0.0 { thousands(value as u64) } else { plain(value) }
+}
+
 /// A panel's heading at the left and its legend at the right of one line.
 pub fn heading(drawing: &mut Drawing, y: f64, title: &str, entries: &[(Mark, Ink, &str)]) {
-    drawing.head(title, (LEFT, y), 13.0);
-    let mut x = RIGHT;
+    heading_between(drawing, (LEFT, RIGHT), y, title, entries);
+}
+
+/// The same for a panel between these edges.
+pub fn heading_between(
+    drawing: &mut Drawing,
+    (left, right): (f64, f64),
+    y: f64,
+    title: &str,
+    entries: &[(Mark, Ink, &str)],
+) {
+    drawing.head(title, (left, y), 13.0);
+    let mut x = right;
     for (mark, ink, label) in entries.iter().rev() {
         let text = Text {
             text: (*label).to_owned(),
@@ -173,9 +242,20 @@ pub fn heading(drawing: &mut Drawing, y: f64, title: &str, entries: &[(Mark, Ink
             Mark::Line => drawing.line(vec![(from, middle), (to, middle)], 2.2, *ink),
             Mark::Dashes => drawing.dashes(&[(from, middle), (to, middle)], (4.5, 2.5), 1.6, *ink),
             Mark::Dot => drawing.dot((to - 5.0, middle), 4.0, *ink),
+            Mark::Ring => ring(drawing, (to - 6.0, middle), 6.0, *ink),
         }
         x = from - 16.0;
     }
+}
+
+/// An empty circle.
+pub fn ring(drawing: &mut Drawing, (x, y): (f64, f64), radius: f64, ink: Ink) {
+    let angles = (0..=24).map(|step| f64::from(step) * std::f64::consts::TAU / 24.0);
+    drawing.line(
+        angles.map(|angle| (x + radius * angle.cos(), y + radius * angle.sin())).collect(),
+        1.6,
+        ink,
+    );
 }
 
 /// Shades the warm-up and faults over the height of a panel. A fault begins with a line, and its healing is a dashed
@@ -187,11 +267,11 @@ pub fn shade(drawing: &mut Drawing, plot: &Plot, warmups: &[(f64, f64)], failove
     }
     for fault in failovers {
         let to = fault.healed_s.unwrap_or(f64::INFINITY);
-        plot.band(drawing, (fault.injected_s, to), palette::FAULT.thin(0.10));
+        plot.band(drawing, (fault.asked_s, to), palette::FAULT.thin(0.10));
         if failovers.len() > MANY_FAULTS {
             continue;
         }
-        plot.upright(drawing, fault.injected_s, false, palette::FAULT.thin(0.8));
+        plot.upright(drawing, fault.asked_s, false, palette::FAULT.thin(0.8));
         if fault.healed_s.is_some() {
             plot.upright(drawing, to, true, palette::FAULT.thin(0.8));
         }

@@ -65,6 +65,12 @@ pub fn nice(value: f64) -> f64 {
         .unwrap_or(10.0 * decade)
 }
 
+/// The upper end of an axis from 0 with about `count` ticks that holds `most`.
+pub fn round_up(most: f64, count: usize) -> f64 {
+    let step = nice(most / count as f64);
+    (most / step - 1e-9).ceil().max(1.0) * step
+}
+
 /// The ticks of a logarithmic axis, and whether each has a label. Over few decades, 2 and 5 have labels too.
 pub fn logarithmic_ticks((low, high): (f64, f64)) -> Vec<(f64, bool)> {
     let decades = (high / low).log10();

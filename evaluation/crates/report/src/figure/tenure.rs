@@ -22,7 +22,7 @@ pub fn end(leader: u64, after: &[Event]) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::{fault_event, leader};
+    use evaluation_synthetic::{fault_event, leader};
 
     use super::*;
 

@@ -1,10 +1,12 @@
 use evaluation_analysis::assessment::assess;
 use evaluation_drawing::drawing::{Shape, Text, WIDTH};
-use evaluation_run::synthetic::{SyntheticRun, fault, fault_event, leader, stage};
+use evaluation_synthetic::{SyntheticRun, fault, fault_event, leader, stage};
 use loadgen_record::{EventKind, STAGES, StageSample};
 use loadgen_scenario::Target;
 
 use super::*;
+
+mod combinations;
 
 /// Three faults: one long, one short, one that never heals; the last two close together.
 fn many_faults() -> RunDirectory {
@@ -172,7 +174,10 @@ fn a_hundred_faults_are_a_distribution_and_a_few_are_not() {
         let shown = labels.iter().find(|text| text.starts_with(mark)).unwrap();
         assert!(figures[0].caption.contains(shown), "{shown} in {}", figures[0].caption);
     }
-    assert!(labels.contains(&"downtime (n = 100)") && labels.contains(&"election (n = 100)"), "{labels:?}");
+    assert!(
+        labels.contains(&"downtime (n = 100)") && labels.contains(&"election, at most (n = 100)"),
+        "{labels:?}"
+    );
     assert_legible(&figures);
 
     let has_ecdf = |count| {
@@ -194,7 +199,7 @@ fn faults_that_did_not_end_hold_their_curve_down() {
     keep("endless", &figures);
     let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
     assert!(labels.contains(&"downtime (n = 20; 1 did not end)"), "{labels:?}");
-    assert!(labels.contains(&"election (n = 20; 1 did not end)"), "{labels:?}");
+    assert!(labels.contains(&"election, at most (n = 20; 1 did not end)"), "{labels:?}");
     assert!(figures[0].caption.contains("worst never ended"), "{}", figures[0].caption);
     assert!(!labels.iter().any(|text| text.starts_with("worst")), "it has no place: {labels:?}");
     assert_legible(&figures);
@@ -287,30 +292,22 @@ fn every_figure_is_documented() {
 }
 
 #[test]
-fn goodput_is_drawn_against_offered_load_if_three_rates_were_measured() {
+fn throughput_is_drawn_against_offered_load_if_several_rates_were_measured() {
     let drawn = |rates: &[f64]| {
         let mut plan = SyntheticRun::leader_kill();
+        (plan.events, plan.faults, plan.outages) = (vec![], vec![], vec![]);
         plan.stages = vec![stage(5, 200.0, true)];
         plan.stages.extend(rates.iter().map(|rate| stage(15, *rate, false)));
         let run = plan.run();
-        paint_all(goodput::sketch(&run, &assess(&run))).unwrap()
+        let assessment = assess(&run);
+        (paint_all(experiment::of_run(&run, &assessment)).unwrap(), lead(&assessment))
     };
-    assert!(drawn(&[800.0, 400.0, 800.0]).is_empty(), "the warm-up does not count");
-    let figures = drawn(&[400.0, 800.0, 1200.0]);
-    assert_eq!(figures.len(), 1);
+    assert_eq!(drawn(&[400.0, 400.0]).1, "timeline", "the warm-up does not count");
+    let (figures, lead) = drawn(&[400.0, 800.0, 1200.0]);
+    assert_eq!((figures[0].name.as_str(), lead), ("goodput", "goodput"));
+    assert!(texts(&figures[0])[0].text.ends_with("knee at least 1,200/s"), "{}", figures[0].caption);
     keep("goodput", &figures);
     assert_legible(&figures);
-}
-
-#[test]
-fn the_goodput_legend_names_the_sampling_interval() {
-    for (stage_s, label) in [(15, "1 s sample"), (400, "2 s sample")] {
-        let mut plan = SyntheticRun::leader_kill();
-        plan.stages = [10.0, 20.0, 30.0].map(|rate| stage(stage_s, rate, false)).into();
-        let run = plan.run();
-        let figures = paint_all(goodput::sketch(&run, &assess(&run))).unwrap();
-        assert!(says(&figures[0], label), "{label}");
-    }
 }
 
 #[test]
@@ -482,32 +479,25 @@ fn letters_come_from_the_bundled_font() {
 }
 
 #[test]
-fn a_close_up_shows_the_stretch_that_it_is_titled_with() {
-    let mut at_the_healing = SyntheticRun::leader_kill();
-    at_the_healing.outages = vec![(23.2, 23.5)];
-    let mut at_the_fault = SyntheticRun::leader_kill();
-    at_the_fault.outages = vec![(15.003, 15.06), (23.2, 23.5)];
-    let mut nowhere = SyntheticRun::leader_kill();
-    nowhere.outages.clear();
-    let cases = [
-        ("late-gap", at_the_healing, "downtime, 8.2 s later"),
-        ("two-gaps", at_the_fault, "downtime"),
-        ("no-gap", nowhere, "within noise"),
-    ];
-    for (name, plan, expected) in cases {
-        let run = plan.run();
+fn a_close_up_shows_the_downtime_with_its_noise_and_a_longer_later_outage() {
+    for (name, outages, noise, has_later) in [
+        ("late-gap", vec![(23.2, 23.5)], "within noise", true),
+        ("two-gaps", vec![(15.003, 15.06), (23.2, 23.5)], "(noise: ", true),
+        ("no-gap", vec![], "within noise", false),
+    ] {
+        let run = SyntheticRun { outages, ..SyntheticRun::leader_kill() }.run();
         let fault = &assess(&run).failovers[0];
         let figures = figures(&run);
         keep(name, &figures);
-        let labels: Vec<&str> = texts(&figures[1]).iter().map(|t| t.text.as_str()).collect();
-        assert!(labels[0].ends_with(expected), "{labels:?}");
-        // The bracket over it is there, if it can be told from no fault, and all of it within the panel.
-        let main = fault.main_stretch();
-        let bracket = format!("{} downtime", evaluation_analysis::failover::words::unavailable(main));
-        assert_eq!(labels.contains(&bracket.as_str()), name != "no-gap", "{bracket} in {labels:?}");
-        let (from, to) = closeup::range(fault);
-        assert!(from < main.stretch.from_s && main.stretch.to_s < to, "{name}: {from} {to} {main:?}");
-        assert_eq!(labels.contains(&"kill n2"), name != "late-gap", "{labels:?}");
+        let title = Vec::from_iter(texts(&figures[1]).iter().take(2).map(|t| t.text.as_str())).join(" ");
+        let downtime = evaluation_analysis::failover::words::unavailable(&fault.unavailable);
+        assert!(
+            title.starts_with(&format!("Leader n2 killed: {downtime} downtime")) && title.contains(noise),
+            "{title}"
+        );
+        assert_eq!(title.contains("later outage of "), has_later, "{title}");
+        let (main, (from, to)) = (fault.main_stretch(), closeup::View::of(&run, fault).range);
+        assert!(from < fault.asked_s && main.stretch.to_s < to, "{name}: {from} {to} {main:?}");
         assert_legible(&figures);
     }
 }

@@ -56,7 +56,8 @@ fn strokes() -> Vec<(Ink, Ink)> {
         (palette::OTHERS, FRAME),
         (palette::ON_HEAT, PAPER),
     ];
-    let own = [palette::P50, palette::P99, palette::FAULT_TEXT, palette::AFTER];
+    let own =
+        [palette::P50, palette::P99, palette::FAULT_TEXT, palette::AFTER, palette::DOWNTIME, palette::FAILED];
     let coloured = own.into_iter().chain((0..palette::NODES.len()).map(palette::node)).chain(palette::RUNS);
     plain.into_iter().chain(coloured.map(|ink| (ink, brighter(ink)))).collect()
 }
@@ -77,8 +78,9 @@ pub fn dark_rules() -> String {
         rule(&["text", "circle"], "fill", from, to);
         rule(&["polyline", "line"], "stroke", from, to);
     }
-    for (from, to) in palette::HEAT.into_iter().zip(HEAT) {
-        rule(&["rect"], "fill", from, to);
+    let dark = [palette::DOWNTIME, palette::FAILED].map(|ink| (ink, brighter(ink)));
+    for (from, to) in palette::HEAT.into_iter().zip(HEAT).chain(dark) {
+        rule(&["rect", "polygon"], "fill", from, to);
     }
     rules
 }
@@ -98,7 +100,10 @@ pub fn variables(dark: bool) -> String {
     ];
     for kind in OutcomeKind::ALL {
         let ink = outcome_ink(kind);
-        named.push((kind.name().to_owned(), if kind == OutcomeKind::Shed { line(ink) } else { ink }));
+        named.push((
+            kind.name().to_owned(),
+            if matches!(kind, OutcomeKind::Shed | OutcomeKind::Failed) { line(ink) } else { ink },
+        ));
     }
     named
         .extend((0..palette::NODES.len()).map(|place| (format!("node-{place}"), line(palette::node(place)))));

@@ -1,26 +1,24 @@
 //! What happened when: operations per second, latency, the machine, faults and leaders on one time axis.
 //!
-//! Operations are counted in the tenth of a second in which they ended (or were due, if they were shed), so an outage
-//! appears as
-//! a gap. In long runs, the intervals are longer. Latency is shown at the time at which an operation was *due*: how
-//! long a user
-//! waited who sent a request at that time.
+//! Operations are counted in the bin in which they ended (or were due, if they were shed), so an outage appears as a gap.
+//! Latency is shown at the time at which an operation was *due*: how long a user waited who sent a request at that time.
 
 use std::collections::BTreeSet;
 
 use evaluation_analysis::{
     assessment::Assessment,
     failover::{Failover, Unavailable, words},
+    findings::Finding,
     series::BUCKET_S,
 };
 use evaluation_drawing::{
     drawing::{Anchor, Drawing, Shape, Text},
-    palette::{self, Ink},
+    palette::{self, ANOMALY, Ink},
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind, MemberKind,
-    quantity::{thousands, time},
+    quantity::{duration, thousands},
 };
 use loadgen_scenario::OutcomeKind;
 
@@ -31,28 +29,22 @@ use super::{
     lane::{self, Bar, LANE, Look},
     latency, machine,
     plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
-    scale::{Scale, nice},
+    scale::{Scale, round_up},
     strip::{Note, Strip},
     tenure,
 };
 
 const RATES: f64 = 210.0;
-const ANOMALY: Ink = palette::P99;
+
 /// Bursts above this multiple of the scheduled rate are cut off, with their height as a label.
-const BURST: f64 = 1.75;
+const BURST: f64 = 3.0;
 /// If there are more faults, only this many outages get a bracket: the longest.
 const BRACKETS: usize = 8;
 
 pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
-    let latencies = &assessment.total.latencies;
-    let told = |q| latencies.quantile_ms(q).map_or_else(|| "–".to_owned(), time);
     let caption = format!(
-        "Throughput, latency and events on one time axis. Of {} requests, \
-         {} succeeded, with a p50 of {} and a p99 of {}.",
-        thousands(assessment.total.offered),
-        thousands(assessment.total.ok),
-        told(0.5),
-        told(0.99),
+        "Throughput, latency and events on one time axis: {}.",
+        crate::words::performance(assessment)
     );
     let commands = crate::words::commands(&assessment.properties);
     let caption =
@@ -65,8 +57,16 @@ fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
     let end_s = assessment.series.len() as f64 * BUCKET_S;
     let x = Scale::linear((0.0, end_s), (LEFT, RIGHT));
 
-    drawing.head(&run.manifest.name, (LEFT, 28.0), 17.0);
-    let mut y = 26.0;
+    let performance = (!run.scenario.runs_commands()).then(|| crate::words::performance(assessment));
+    let mut details = vec![crate::words::subject(run)];
+    let result = match performance {
+        Some(figures) if assessment.failovers.is_empty() && assessment.failures().next().is_none() => figures,
+        figures => {
+            details.splice(..0, figures);
+            assessment.failures().next().map_or_else(|| crate::words::outline(assessment), Finding::headline)
+        }
+    };
+    let mut y = plot::title(&mut drawing, &result, &details) - 2.0;
     if !run.scenario.runs_commands() {
         y = rates(&mut drawing, run, assessment, x, y + 36.0);
         y = anomaly_lanes(&mut drawing, run, assessment, x, y);
@@ -88,28 +88,30 @@ fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: 
         .collect();
     let named = longest(&assessment.failovers);
     let outage = |fault: &&Failover| outages(fault).next().is_some();
-    let heading = match named.len() < assessment.failovers.iter().filter(outage).count() {
-        true => format!("Throughput (requests/s), and the {BRACKETS} longest outages"),
-        false => "Throughput (requests/s)".to_owned(),
-    };
+    let width = duration(columns.first().map_or(BUCKET_S, |column| column.width_s) * 1e3);
+    let mut heading = format!("Responses per second, in bins of {width}");
+    if named.len() < assessment.failovers.iter().filter(outage).count() {
+        heading += &format!(", and the {BRACKETS} longest outages");
+    }
     let lost = crate::finding::lost_writes(run);
     legend.extend((!lost.is_empty()).then_some((Mark::Fill, ANOMALY, "lost")));
     plot::heading(drawing, y, &heading, &legend);
 
-    let notes: Vec<Note> = named.iter().flat_map(|fault| outages(fault)).map(unavailable_note).collect();
+    let notes: Vec<Note> =
+        named.iter().flat_map(|fault| outages(fault).map(|outage| outage_note(fault, outage))).collect();
     let strip = Strip::place(&notes, &x);
     let top = y + 12.0 + strip.height();
 
     let corners = run.request_rate_corners(x.values().1);
     let ceiling = ceiling(&corners, columns.iter().map(Column::total));
     let plot = Plot { x, y: Scale::linear((0.0, ceiling), (top + RATES, top)) };
-    plot.linear_grid(drawing, 5, |v| thousands(v as u64));
+    plot.linear_grid(drawing, 5, plot::count);
     plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
     stack(drawing, &plot, &columns);
     cover_lost(drawing, &plot, &columns, &lost);
     let line: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
     drawing.dashes(&line, (6.0, 3.5), 1.5, palette::OFFERED);
-    bursts(drawing, &plot, columns.iter().map(|column| (column.from_s, column.total(), palette::TEXT)));
+    bursts(drawing, &plot, columns.iter().map(|column| (column, column.total(), palette::TEXT)));
     name_warmups(drawing, &plot, &run.phases().warmups());
     plot.frame(drawing);
     strip.draw(drawing, y + 9.0, &plot);
@@ -177,9 +179,10 @@ fn longest(failovers: &[Failover]) -> Vec<&Failover> {
     longest
 }
 
-/// The outages of a fault that are distinguishable from noise.
+/// The downtime of a fault, and its later outage if that is above noise.
 fn outages(fault: &Failover) -> impl Iterator<Item = &Unavailable> {
-    fault.stretches().filter(|stretch| stretch.is_distinguishable() == Some(true))
+    let later = fault.healing.iter().filter(|outage| outage.is_distinguishable() == Some(true));
+    std::iter::once(&fault.unavailable).filter(|outage| !outage.nobody_waited()).chain(later)
 }
 
 /// Labels each warm-up, if there is enough space.
@@ -201,20 +204,17 @@ pub fn ceiling(corners: &[(f64, f64)], rates: impl Iterator<Item = f64>) -> f64 
     let scheduled = corners.iter().map(|c| c.1).fold(0.0, f64::max);
     // In a closed loop nothing is scheduled.
     let most = if scheduled > 0.0 { scheduled * BURST } else { f64::INFINITY };
-    let ceiling = rates.fold(0.0, f64::max).min(most).max(scheduled * 1.1).max(10.0);
-    let step = nice(ceiling / 5.0);
-    (ceiling / step).ceil() * step
+    round_up(rates.fold(0.0, f64::max).min(most).max(scheduled * 1.1).max(1.0), 5)
 }
 
 /// Describes a stretch in which operations waited and none was answered.
-pub fn unavailable_note(unavailable: &Unavailable) -> Note {
-    Note {
-        from: unavailable.stretch.from_s,
-        to: unavailable.stretch.to_s,
-        text: words::label(unavailable),
-        bracket: true,
-        ink: palette::FAULT_TEXT,
-    }
+pub fn outage_note(fault: &Failover, outage: &Unavailable) -> Note {
+    let text = match (fault.is_at_healing(outage), words::insignificance(outage)) {
+        (true, _) => format!("later outage of {}", words::unavailable(outage)),
+        (false, Some(why)) => format!("{} ({why})", words::label(outage)),
+        (false, None) => words::label(outage),
+    };
+    Note { from: outage.stretch.from_s, to: outage.stretch.to_s, text, bracket: true, ink: palette::DOWNTIME }
 }
 
 fn note(text: &str, (x, y): (f64, f64), anchor: Anchor, ink: Ink) -> Text {
@@ -222,7 +222,7 @@ fn note(text: &str, (x, y): (f64, f64), anchor: Anchor, ink: Ink) -> Text {
 }
 
 /// Stacks the four outcomes. Each continuous range with an outcome becomes a polygon.
-fn stack(drawing: &mut Drawing, plot: &Plot, columns: &[Column]) {
+pub fn stack(drawing: &mut Drawing, plot: &Plot, columns: &[Column]) {
     let mut base = vec![0.0; columns.len()];
     for kind in OutcomeKind::ALL {
         let rates: Vec<f64> = columns.iter().map(|column| column.rate(kind)).collect();
@@ -248,18 +248,18 @@ fn stack(drawing: &mut Drawing, plot: &Plot, columns: &[Column]) {
 }
 
 /// Labels the bursts that do not fit with their height; of neighbours, only the highest.
-pub fn bursts(drawing: &mut Drawing, plot: &Plot, rates: impl Iterator<Item = (f64, f64, Ink)>) {
+pub fn bursts<'a>(drawing: &mut Drawing, plot: &Plot, rates: impl Iterator<Item = (&'a Column, f64, Ink)>) {
     let (_, ceiling) = plot.y.values();
     let (top, _) = plot.edges();
-    let mut cut: Vec<(f64, f64, Ink)> = rates.filter(|(_, rate, _)| *rate > ceiling).collect();
+    let mut cut: Vec<_> = rates.filter(|(_, rate, _)| *rate > ceiling).collect();
     cut.sort_by(|a, b| b.1.total_cmp(&a.1));
     let mut taken: Vec<(f64, f64)> = Vec::new();
-    for (from_s, rate, ink) in cut {
-        let at = plot.x.at(from_s + BUCKET_S);
+    for (column, rate, ink) in cut {
+        let at = plot.x.at(column.to_s());
         let words = format!("\u{2191} {}/s", thousands(rate as u64));
         let mut label = note(&words, (at + 6.0, top + 15.0), Anchor::Start, ink);
         if label.extent().1 > RIGHT {
-            label.x = plot.x.at(from_s) - 6.0;
+            label.x = plot.x.at(column.from_s) - 6.0;
             label.anchor = Anchor::End;
         }
         let (left, right) = label.extent();

@@ -40,15 +40,19 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
 
 /// The legend of the table of faults.
 const DEFINITIONS: [(&str, &str); 6] = [
-    ("election", "Time from when the fault took effect until there was a new leader. In limits: elect."),
     (
-        "downtime",
-        "The longest period in which requests of one type were waiting and none succeeded. The lower bound counts \
-         from the first blocked request, the upper bound from the last response. In limits: unavailable.",
+        "election",
+        "Time from the fault until there was a new leader. The fault took effect between its request and the first evidence \
+         of it, hence two bounds. In limits: elect.",
     ),
     (
-        "healing downtime",
-        "Any later downtime until the fault was healed, for instance while the node rejoined.",
+        "downtime",
+        "The period that began with the fault, in which requests of one type were waiting and none succeeded. The lower \
+         bound counts from the first blocked request, the upper bound from the last response. In limits: unavailable.",
+    ),
+    (
+        "later outage",
+        "The longest such period after that, for instance while the node rejoined. Limits on unavailable count it too.",
     ),
     (
         "baseline",
@@ -95,7 +99,7 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
 
 /// The columns of the table of faults.
 const COLUMNS: [&str; 8] =
-    ["fault", "at", "healed at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
+    ["fault", "at", "healed at", "election", "downtime", "later outage", "recovery", "unanswered"];
 
 fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Markup {
     let has_leader = run.scenario.cluster.names_leader();

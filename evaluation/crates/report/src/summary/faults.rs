@@ -23,15 +23,15 @@ pub struct Fault {
     /// Whether the leader was among them.
     #[serde(rename = "struck_leader")]
     pub affected_leader: bool,
-    /// When it took effect.
+    /// The first evidence of its effect.
     pub injected_at_s: f64,
     /// When it was healed.
     pub healed_at_s: Option<f64>,
-    /// The time to elect a new leader.
+    /// The time to elect a new leader, at most.
     pub elect_ms: Option<f64>,
-    /// The longest outage at the fault.
+    /// The downtime: the outage that begins with the fault.
     pub unavailable: Outage,
-    /// The longest outage after that, until it had settled.
+    /// The longest later outage, until it had settled.
     pub healing: Option<Outage>,
     /// Whether one of these outages is above noise.
     pub distinguishable: Option<bool>,
@@ -59,9 +59,40 @@ pub(crate) struct ExtendedFault {
     /// The released fields.
     #[serde(flatten)]
     pub figures: Fault,
+    /// Both bounds of its instant, and of what is timed from it.
+    #[serde(flatten)]
+    pub instants: Instants,
     /// What it did: its rows of `evidence.csv`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRow>,
+}
+
+/// What follows from the uncertainty of a fault's instant.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Instants {
+    /// When it was requested. It took effect between then and `injected_at_s`.
+    asked_at_s: f64,
+    /// When another node was first seen without a leader, before the election.
+    detected_at_s: Option<f64>,
+    /// The lower bound of the time to elect a new leader.
+    elect_at_least_ms: Option<f64>,
+    /// Its upper bound, which is `elect_ms`.
+    elect_at_most_ms: Option<f64>,
+    /// The upper bound of the recovery time. `recover_ms` is the lower one.
+    recover_at_most_ms: Option<f64>,
+}
+
+impl Instants {
+    pub(crate) fn of(fault: &Failover) -> Self {
+        let (least, most) = fault.elect_ms().unzip();
+        Self {
+            asked_at_s: rounded(fault.asked_s),
+            detected_at_s: fault.detected_s.map(rounded),
+            elect_at_least_ms: least.map(rounded),
+            elect_at_most_ms: most.map(rounded),
+            recover_at_most_ms: fault.recover_ms().map(|(_, most)| rounded(most)),
+        }
+    }
 }
 
 /// An outage, with the noise to compare it with.
@@ -119,13 +150,13 @@ pub struct Kind {
     pub distinguishable: usize,
     /// For how many there was nothing to compare with.
     pub not_compared: usize,
-    /// The lower bound of the longest outage at the fault.
+    /// The lower bound of the downtime.
     pub unavailable_at_least_ms: OverFaults,
     /// The upper bound of the same.
     pub unavailable_at_most_ms: OverFaults,
     /// The lower bound in the last comparable interval before each of them.
     pub noise_at_least_ms: OverFaults,
-    /// The lower bound of the longest outage at the healing.
+    /// The lower bound of the longest later outage.
     pub healing_at_least_ms: OverFaults,
     /// The longest gap between two answers, with or without requests in it.
     pub longest_gap_ms: OverFaults,

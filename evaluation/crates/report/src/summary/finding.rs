@@ -59,7 +59,7 @@ impl Finding {
 #[cfg(test)]
 mod tests {
     use evaluation_analysis::assessment::assess;
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_synthetic::SyntheticRun;
     use loadgen_record::problems::{NodeProblem, Symptom};
     use serde_json::{Value, json};
 

@@ -5,6 +5,7 @@
 mod causes;
 mod faults;
 mod finding;
+mod measured;
 
 use std::collections::BTreeMap;
 
@@ -15,12 +16,12 @@ use loadgen_record::{
 use loadgen_scenario::custom::OperationNames;
 use serde::Serialize;
 
-pub(crate) use self::faults::ExtendedFault;
-use self::finding::Finding;
+pub(crate) use self::faults::{ExtendedFault, Instants};
 pub use self::{
     causes::{ErrorCount, MachineStalls, Wait},
     faults::{Fault, Kind, Noise, Outage, OverFaults},
 };
+use self::{finding::Finding, measured::AfterWarmup};
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
     limit::LimitReport,
@@ -55,9 +56,9 @@ pub struct Summary<F = Fault, K = Kind> {
     pub sentence: String,
     /// Why it is not a pass.
     pub reasons: Vec<String>,
-    /// Counts: of all at the top, and of each operation under its name.
+    /// Counts, warm-up included: of all at the top, and of each operation under its name.
     pub operations: WithEach<Counts>,
-    /// Latencies of answered operations from their due time: of all at the top, and of each operation
+    /// Latencies of answered operations from their due time, warm-up included: of all at the top, and of each operation
     /// under its name.
     pub latency_ms: WithEach<Quantiles>,
     /// Load generator lag, from the scheduled time to sending: of all at the top, and of each operation under its name.
@@ -101,7 +102,7 @@ pub struct Summary<F = Fault, K = Kind> {
 pub struct Rate {
     /// Operations that were due.
     pub offered: f64,
-    /// Operations that were answered.
+    /// Answers that arrived before the load ended.
     pub achieved: f64,
 }
 
@@ -179,6 +180,12 @@ pub struct Counts {
     pub failed: u64,
     pub unknown: u64,
     pub shed: u64,
+}
+
+impl Counts {
+    fn of(&Tally { offered, ok, failed, unknown, shed, .. }: &Tally) -> Self {
+        Self { offered, ok, failed, unknown, shed }
+    }
 }
 
 /// Quantiles of latency, and its mean.
@@ -260,13 +267,7 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
             verdict: assessment.judgement.verdict.name(),
             sentence: words::sentence(assessment) + &note,
             reasons: assessment.judgement.reasons.clone(),
-            operations: WithEach::of(assessment, names, |tally| Counts {
-                offered: tally.offered,
-                ok: tally.ok,
-                failed: tally.failed,
-                unknown: tally.unknown,
-                shed: tally.shed,
-            }),
+            operations: WithEach::of(assessment, names, Counts::of),
             latency_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.latencies)),
             send_error_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.send_errors)),
             faults,
@@ -281,7 +282,7 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
             duration_s: rounded(run.end_s()),
             rate_per_s: Rate {
                 offered: per_s(assessment.total.offered, run.end_s()),
-                achieved: per_s(assessment.total.ok, run.end_s()),
+                achieved: per_s(assessment.load.arrived, run.end_s()),
             },
             versions: Versions { run: run.manifest.version.clone(), evaluation: env!("CARGO_PKG_VERSION") },
             system: run.scenario.cluster.system.name(),
@@ -311,13 +312,15 @@ pub(crate) struct ExtendedSummary<S> {
 pub(crate) struct AddedFields {
     /// Why it is not a pass, as data, the most serious first. The verdict follows from them alone.
     findings: Vec<Finding>,
+    /// Throughput, success rate and latency after the warm-up, as every other output has them.
+    measured: AfterWarmup,
     /// The HTTP responses by operation and status; only with HTTP templates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     statuses: Vec<loadgen_record::statuses::StatusCount>,
     /// The user's own rules, the worst first; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     properties: Vec<PropertyResult>,
-    /// The figures of each flow; only if there are any.
+    /// The figures of each flow, warm-up included; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     flows: Vec<crate::traffic::FlowFigures>,
     /// The phases and bytes of each request; only with HTTP templates.
@@ -342,6 +345,7 @@ impl AddedFields {
     pub(crate) fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
         Self {
             findings: assessment.findings.iter().map(Finding::of).collect(),
+            measured: AfterWarmup::of(run, assessment),
             statuses: run.statuses.clone(),
             flows: crate::traffic::FlowFigures::all(run),
             timings: run.traffic.timings.clone(),

@@ -1,17 +1,19 @@
 //! The labelled rows of the summary.
 
 use evaluation_analysis::{
-    assessment::{Assessment, Tally},
-    failover::{Elect, Failover, KindFigures, Recover, Unavailable, words::participle},
+    assessment::Assessment,
+    failover::{Elect, Failover, KindFigures, Recover, words::participle},
     verdict::Verdict,
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 use loadgen_record::{
+    process_name,
     properties::{Property, Status},
-    quantity::{counted, thousands, time},
+    quantity::{counted, percent, thousands, time},
+    statistics::Distribution,
 };
-use loadgen_scenario::{HistoryCheck, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{HistoryCheck, custom::OperationNames};
 
 use super::Detail;
 use crate::{traffic, words};
@@ -26,20 +28,19 @@ pub(super) fn all(
     detail: Detail,
 ) -> Vec<(&'static str, Vec<String>)> {
     let failed = run.filter(|_| assessment.judgement.verdict == Verdict::Fail);
-    let names = run.map(|run| run.scenario.operation_names()).unwrap_or_default();
+    let names = assessment.names;
     let hit_leader = assessment.failovers.iter().all(|fault| fault.elect != Elect::NotLeader);
     let commands = words::commands(&assessment.properties);
     let mut rows = vec![
         ("reason", Vec::from_iter(words::full_reason(assessment).cloned())),
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
-        (
-            "requests",
-            vec![requests(&assessment.total, run.and_then(|run| request_rate(run, &assessment.total)))],
-        ),
+        ("requests", vec![requests(assessment)]),
         ("commands", Vec::from_iter(commands.clone())),
         ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
-        ("latency", vec![latency(&assessment.total)]),
+        ("throughput", Vec::from_iter(words::throughput(assessment))),
+        ("latency", vec![latency(assessment)]),
+        ("seals", Vec::from_iter(seals(assessment, detail))),
         ("http", run.map(traffic::totals).unwrap_or_default()),
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
@@ -52,10 +53,10 @@ pub(super) fn all(
         ("implied", limits(assessment, true, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
         ("warning", shorten(run.into_iter().flat_map(traffic::warnings), detail)),
-        ("note", notes(assessment, failed)),
+        ("note", notes(assessment)),
     ];
     rows.retain(|(label, _)| match *label {
-        "requests" | "latency" | "slowest" => commands.is_none(),
+        "requests" | "throughput" | "latency" | "slowest" => commands.is_none(),
         "checks" => traffic::is_unchecked(run, assessment) || !assessment.checks.is_empty(),
         _ => true,
     });
@@ -68,19 +69,6 @@ fn properties(all: &[Property], detail: Detail) -> Vec<String> {
     let entries =
         listed.map(|one| format!("{} ({}): {}", one.title(), one.kind.name(), one.status().label()));
     crate::properties::counts(all).into_iter().chain(shorten(entries, detail)).collect()
-}
-
-/// Requests sent per second after the warm-up; `None` if the run ended before that.
-fn request_rate(run: &RunDirectory, total: &Tally) -> Option<f64> {
-    let end_s = run.end_s();
-    let warmup_s: f64 =
-        run.phases().warmups().iter().map(|(from_s, to_s)| to_s.min(end_s) - from_s.min(end_s)).sum();
-    let in_warmup = run.rows_in_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
-    // Flows go on after the last stage.
-    let late =
-        if run.flows.rows().is_empty() { 0 } else { run.rows().due_between(end_s, f64::MAX).iter().count() };
-    let sent = (total.ok + total.failed + total.unknown).saturating_sub((in_warmup + late) as u64);
-    (sent > 0 && end_s > warmup_s).then(|| sent as f64 / (end_s - warmup_s))
 }
 
 fn shorten(entries: impl Iterator<Item = String>, detail: Detail) -> Vec<String> {
@@ -98,14 +86,17 @@ fn nonzero(counts: &[(u64, &str)]) -> Vec<String> {
     counts.map(|(count, what)| format!("{} {what}", thousands(*count))).collect()
 }
 
-fn requests(total: &Tally, rate: Option<f64>) -> String {
+/// All requests. The other rows leave out the warm-up.
+fn requests(assessment: &Assessment) -> String {
+    let total = &assessment.total;
     let sent = total.ok + total.failed + total.unknown;
     let mut parts = vec![format!("{} sent, {} failed", thousands(sent), thousands(total.failed))];
     parts.extend(nonzero(&[(total.unknown, "with unknown outcome"), (total.shed, "shed (not sent)")]));
-    parts.extend(rate.map(|rate| {
-        if rate < 10.0 { format!("{rate:.1}/s") } else { format!("{}/s", thousands(rate.round() as u64)) }
-    }));
-    parts.join(", ")
+    let warmup = match total.offered - assessment.load.all.due.offered {
+        0 => String::new(),
+        count => format!("; {} in the warm-up, left out below", thousands(count)),
+    };
+    parts.join(", ") + &warmup
 }
 
 fn errors(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec<String> {
@@ -121,14 +112,21 @@ fn errors(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     shorten(entries, detail)
 }
 
-fn latency(total: &Tally) -> String {
-    let [Some(p50), Some(p99), Some(max)] =
-        [0.5, 0.99, 1.0].map(|q| total.latencies.quantile_ms(q).map(time))
-    else {
-        return "no request succeeded".to_owned();
-    };
-    let scope = if total.ok < total.offered { " (successful requests only)" } else { "" };
-    format!("p50 {p50}, p99 {p99}, max {max}{scope}")
+fn latency(assessment: &Assessment) -> String {
+    match &assessment.load.all.due {
+        due if due.offered == 0 && assessment.total.ok > 0 => {
+            format!("in the warm-up: {}", words::percentiles(&assessment.total))
+        }
+        due => words::percentiles(due),
+    }
+}
+
+/// Each node's share. A brief summary has it if seals are most of the load.
+fn seals(assessment: &Assessment, detail: Detail) -> Option<String> {
+    let load = &assessment.load;
+    let evenness = load.evenness().filter(|_| detail == Detail::Full || load.is_mostly_tasks())?;
+    let shares = load.shares().map(|(node, share)| format!("{} {}", process_name(node), percent(share)));
+    Some(format!("evenness {evenness:.3}; {}", Vec::from_iter(shares).join(", ")))
 }
 
 /// The slowest requests and their causes. A brief summary has one only if it may explain a missed limit.
@@ -171,9 +169,20 @@ fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
             let finite = ended.into_iter().collect();
             let [median, max] =
                 [0.5, 1.0].map(|q| words::spread(if is_all { &kind.unavailable } else { &finite }, q));
-            let noise = if kind.distinguishable + kind.unknown == 0 { " (may be chance)" } else { "" };
+            let noise: Distribution = own.iter().filter_map(|fault| fault.unavailable.noise_ms()).collect();
+            let noise = match noise.quantile(0.5) {
+                _ if kind.distinguishable + kind.unknown == 0 => " (may be chance)".to_owned(),
+                Some(ms) => format!(" (noise: median {})", time(ms)),
+                None => String::new(),
+            };
             parts.push(format!("downtime median {median}, max {max}{noise}"));
         }
+        let later = own.iter().filter_map(|fault| fault.later_outage()).map(|outage| outage.figure_ms());
+        parts.extend(
+            later.reduce(f64::max).map(|ms| {
+                format!("longest later outage {}", words::spread(&[ms].into_iter().collect(), 1.0))
+            }),
+        );
         parts.extend(nonzero(&[
             (endless.len() as u64, "still down at the end"),
             (overloaded.len() as u64, words::OVERLOADED),
@@ -190,20 +199,21 @@ fn injection(fault: &Failover) -> String {
 fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> String {
     let mut parts = vec![injection(fault)];
     match fault.elect {
-        Elect::After { ms, node, .. } => {
-            parts.push(format!("{} elected after {}", fault.label(node), time(ms)));
+        Elect::After { node, .. } => {
+            parts.push(format!("{} elected after {}", fault.label(node), words::bounds(fault.elect_ms())));
         }
         Elect::Never => parts.push("no new leader".to_owned()),
         Elect::NotLeader => {}
     }
-    if assessment.was_overloaded(fault) {
-        parts.push(format!("{}, so its own downtime is unknown", words::OVERLOADED));
-    } else {
-        parts.push(downtime(&fault.unavailable, names));
-        parts.extend(
-            words::healing_outage(fault).map(|outage| format!("during healing, {}", downtime(outage, names))),
-        );
-    }
+    let downtime = &fault.unavailable;
+    let (length, only) = (words::unavailable(downtime), words::only_for(downtime, names));
+    parts.push(match assessment.was_overloaded(fault) {
+        _ if downtime.nobody_waited() => length,
+        true => format!("downtime {length}{only}, but {}", words::OVERLOADED),
+        false => format!("downtime {length}{only} ({})", words::beside_noise(downtime)),
+    });
+    parts.extend(words::other_kind(fault, names));
+    parts.extend(fault.later_outage().map(|outage| words::later(fault, outage, names)));
     if fault.recover == Recover::Never {
         parts.push("not recovered".to_owned());
     }
@@ -224,14 +234,6 @@ fn evidence(run: &RunDirectory, detail: Detail) -> Vec<String> {
 fn growth(run: &RunDirectory, detail: Detail) -> Vec<String> {
     let is_shown = |resource| detail != Detail::Brief || resource != loadgen_scenario::NodeResource::Disk;
     words::growth(run).filter_map(|(resource, text)| is_shown(resource).then_some(text)).collect()
-}
-
-fn downtime(outage: &Unavailable, names: OperationNames) -> String {
-    match words::insignificance(outage) {
-        _ if outage.nobody_waited() => words::unavailable(outage),
-        Some(why) => format!("downtime {} ({why})", words::unavailable(outage)),
-        _ => format!("downtime {}", words::with_name(outage, names)),
-    }
 }
 
 fn checks(checks: &[CheckReport], detail: Detail) -> Vec<String> {
@@ -298,16 +300,13 @@ fn limits(assessment: &Assessment, are_implied: bool, detail: Detail) -> Vec<Str
     entries
 }
 
-/// `failed` is the run, if that is its verdict.
-fn notes(assessment: &Assessment, failed: Option<&RunDirectory>) -> Vec<String> {
+fn notes(assessment: &Assessment) -> Vec<String> {
     let inconclusive = (assessment.judgement.verdict == Verdict::Inconclusive)
         .then(|| "no check or limit failed, but there is too little evidence for a pass".to_owned());
     // Otherwise a limit's count seems to contradict the total.
-    let in_warmup = failed.filter(|_| assessment.total.failed > 0).and_then(|run| {
-        let count =
-            run.rows_in_warmup().filter(|operation| operation.outcome == OutcomeKind::Failed).count() as u64;
-        (count > 0).then(|| format!("{} of the failed requests were in the warm-up", thousands(count)))
-    });
+    let count = assessment.total.failed - assessment.load.all.due.failed;
+    let in_warmup = (assessment.judgement.verdict == Verdict::Fail && count > 0)
+        .then(|| format!("{} of the failed requests were in the warm-up", thousands(count)));
     [inconclusive, in_warmup, words::stalls(assessment), assessment.caveat.map(str::to_owned)]
         .into_iter()
         .flatten()

@@ -1,5 +1,5 @@
 use evaluation_analysis::assessment::assess;
-use evaluation_run::synthetic::SyntheticRun;
+use evaluation_synthetic::SyntheticRun;
 use loadgen_record::evidence::{Evidence, EvidenceRow, finding};
 
 use super::*;
@@ -7,7 +7,8 @@ use super::*;
 #[track_caller]
 fn assert_summary(run: &RunDirectory, start: &str, parts: &[&str]) {
     let text = render_run(run, &assess(run), Path::new("report.html"), Detail::Brief);
-    assert!(text.starts_with(start) && text.ends_with("\n\nreport: report.html\n"), "{text}");
+    assert!(text.starts_with(start) && text.contains("\n\nplot:   figures/"), "{text}");
+    assert!(text.ends_with(".png\ntable:  summary.csv\nreport: report.html\n"), "{text}");
     assert!(text.lines().count() <= 24 && text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
     assert!(!text.contains("examined"), "{text}");
     for part in parts {
@@ -22,7 +23,8 @@ fn a_pass_names_the_fault_and_its_downtime() {
         "pass: leader killed, 353 to 354 ms of downtime, no data lost\n\n  requests   ",
         &[
             "  failover   n2 killed at 15.0 s; ",
-            "elected after 298 ms",
+            "elected after 298 to 300 ms",
+            "downtime 353 to 354 ms (noise: ",
             " had nothing to check in this load\n",
         ],
     );

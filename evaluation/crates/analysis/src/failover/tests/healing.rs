@@ -119,7 +119,8 @@ fn an_outage_in_the_good_second_is_the_faults_and_recovery_comes_after_it() {
     // Of a hundred operations eight wait: the second is about as good as others.
     let run = run(20, events, |due| Some(if (10_500..10_580).contains(&due) { 10_580 } else { due + 2 }));
     let f = &analyse(&run)[0];
-    close(f.unavailable.at_least_ms(), 80.0);
+    close(f.unavailable.at_least_ms(), 2.0);
+    close(f.later_outage().unwrap().at_least_ms(), 80.0);
     assert_eq!(f.is_distinguishable(), Some(true), "{f:?}");
     close(f.recover.ms().unwrap(), 600.0);
     close(f.settled_s.unwrap(), 10.6);

@@ -2,10 +2,8 @@ mod healing;
 mod one_fault;
 mod several_faults;
 
-use evaluation_run::{
-    History, RunDirectory,
-    synthetic::{SyntheticRun, fault, fault_event, leader, manifest, scenario, stage},
-};
+use evaluation_run::{History, RunDirectory};
+use evaluation_synthetic::{SyntheticRun, fault, fault_event, leader, manifest, scenario, stage};
 use loadgen_record::{Call, Event, EventKind, HistoryRecord, Outcome, Reply};
 use loadgen_scenario::Target;
 
@@ -49,6 +47,13 @@ fn asked(
         vec![],
         None,
     )
+}
+
+/// The election came so long after the confirmation of a fault, which was requested 2 ms earlier.
+fn elected(fault: &Failover, ms: f64) {
+    let (least, most) = fault.elect_ms().unwrap();
+    close(least, ms);
+    close(most, ms + 2.0);
 }
 
 fn close(measured: f64, expected: f64) {

@@ -21,7 +21,7 @@ fn the_four_figures_of_a_leaders_death() {
     let [f] = all.as_slice() else { panic!("one fault: {all:?}") };
     assert_eq!((f.target.as_str(), f.nodes.as_slice()), ("leader", [2].as_slice()));
     assert_eq!(f.leader_before, Some((2, 4)));
-    close(f.elect.ms().unwrap(), 250.0);
+    elected(f, 250.0);
     // Last answer: due 9.990, answered 9.992. The first that had to wait was due at 10.000. Next answer: 10.300.
     close(f.unavailable.at_least_ms(), 300.0);
     close(f.unavailable.at_most_ms().unwrap(), 308.0);
@@ -68,7 +68,11 @@ fn what_is_seen_while_the_process_dies_is_the_faults_doing() {
     let run = run(20, events, |due| Some(if (10_000..10_010).contains(&due) { 10_013 } else { due + 2 }));
     let f = &analyse(&run)[0];
     assert_eq!(f.leader_before, Some((2, 4)));
-    assert_eq!(f.elect, Elect::After { ms: 0.0, node: 1, term: 5 });
+    assert!(matches!(f.elect, Elect::After { node: 1, term: 5, .. }), "{f:?}");
+    // The new leader is the first evidence, 10 ms after the request.
+    close(f.injected_s, 10.005);
+    close(f.elect_ms().unwrap().0, 0.0);
+    close(f.elect_ms().unwrap().1, 10.0);
     // Due at 10.000, answered at 10.013; one due at 10.010 is answered at 10.012 already.
     close(f.unavailable.stretch.last_answer_s, 9.992);
     close(f.unavailable.stretch.from_s, 10.0);
@@ -140,7 +144,7 @@ fn one_fault_may_affect_several_nodes_and_begins_with_the_first() {
     assert_eq!(all.len(), 1);
     assert_eq!(all[0].nodes, [1, 2, 3]);
     close(all[0].healed_s.unwrap(), 6.2);
-    close(all[0].elect.ms().unwrap(), 1_400.0);
+    elected(&all[0], 1_400.0);
 }
 
 #[test]
@@ -149,7 +153,7 @@ fn the_made_up_leader_kill_shows_the_outage_that_was_put_in() {
     assert_eq!(all.len(), 1);
     let ms = all[0].unavailable.at_least_ms();
     assert!((350.0..365.0).contains(&ms), "{ms}");
-    close(all[0].elect.ms().unwrap(), 298.0);
+    elected(&all[0], 298.0);
     let recover = all[0].recover.ms().unwrap();
     assert!((300.0..1_500.0).contains(&recover), "{recover}");
     assert!(all[0].settled_s.unwrap() >= 23.2);
@@ -159,7 +163,7 @@ fn the_made_up_leader_kill_shows_the_outage_that_was_put_in() {
 fn an_election_after_the_loads_end_is_still_one() {
     let events = vec![leader(-1.0, 1, 1), fault_event(EventKind::Fault, 0, 1, 9.9), leader(10.1, 2, 2)];
     let run = run(10, events, |due| (due < 9_900).then_some(due + 2));
-    close(analyse(&run)[0].elect.ms().unwrap(), 200.0);
+    elected(&analyse(&run)[0], 200.0);
 }
 
 #[test]

@@ -21,9 +21,9 @@ fn each_of_two_faults_has_its_own_figures_and_the_second_ends_the_first() {
     });
     let all = analyse(&run);
     assert_eq!(all.len(), 2);
-    close(all[0].elect.ms().unwrap(), 500.0);
+    elected(&all[0], 500.0);
     close(all[0].unavailable.at_least_ms(), 600.0);
-    close(all[1].elect.ms().unwrap(), 200.0);
+    elected(&all[1], 200.0);
     close(all[1].unavailable.at_least_ms(), 300.0);
     assert!(all[0].settled_s.unwrap() < 12.0);
     // Its rate before is taken after the first had settled (8.0 s), so five whole seconds are not there.
@@ -179,6 +179,6 @@ fn a_fault_during_another_on_the_same_node_neither_hides_its_election_nor_takes_
         fault_event(EventKind::Heal, 0, 1, 20.0),
     ];
     let all = analyse(&run(20, events, |due| (due < 6_000).then_some(due + 2)));
-    close(all[0].elect.ms().unwrap(), 1_500.0);
+    elected(&all[0], 1_500.0);
     assert!(matches!(all[1].settle, Recover::Undecided { .. }), "{:?}", all[1].settle);
 }

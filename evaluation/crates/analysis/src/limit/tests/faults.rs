@@ -12,19 +12,21 @@ fn figures_of_faults_are_compared_and_the_worst_counts() {
     let mut plan = SyntheticRun::leader_kill();
     // A second fault, on a follower, that disturbs nobody.
     plan.faults.push(fault(30, Target::node(1)));
-    plan.events.push(evaluation_run::synthetic::fault_event(loadgen_record::EventKind::Fault, 1, 1, 30.0));
+    plan.events.push(evaluation_synthetic::fault_event(loadgen_record::EventKind::Fault, 1, 1, 30.0));
     let reports = judge(
         plan.run(),
         vec![
-            limit(figure(None, FailoverFigure::Elect), Comparison::AtMost, 298.5, Window::Measured),
+            limit(figure(None, FailoverFigure::Elect), Comparison::AtMost, 300.5, Window::Measured),
             limit(figure(None, FailoverFigure::Unavailable), Comparison::AtMost, 300.0, Window::Measured),
             limit(figure(Some(1), FailoverFigure::Unavailable), Comparison::AtMost, 300.0, Window::Measured),
             limit(figure(Some(1), FailoverFigure::Elect), Comparison::AtMost, 1e9, Window::Measured),
             limit(figure(Some(7), FailoverFigure::Recover), Comparison::AtMost, 1e9, Window::Measured),
+            limit(figure(None, FailoverFigure::Elect), Comparison::AtMost, 298.5, Window::Measured),
         ],
     );
     let holds: Vec<_> = reports.iter().map(|r| r.holds).collect();
-    assert_eq!(holds, [true, false, true, false, false], "{reports:#?}");
+    assert_eq!(holds, [true, false, true, false, false, false], "{reports:#?}");
+    assert!(reports[5].undecided, "it lies between the bounds: {}", reports[5].shown);
     assert_eq!((reports[0].samples, reports[1].samples), (1, 2));
     assert!(reports[1].shown.contains("fault 0"), "{}", reports[1].shown);
     assert!(reports[3].shown.starts_with("no samples"), "{}", reports[3].shown);
@@ -87,7 +89,7 @@ fn a_quantile_of_no_fault_does_not_hold() {
     assert_eq!((report.holds, report.shown.as_str()), (false, "no samples: no fault was injected"));
     // A follower: there is nothing to elect.
     let mut follower = SyntheticRun::leader_kill();
-    follower.events[0] = evaluation_run::synthetic::leader(-3.0, 3, 1);
+    follower.events[0] = evaluation_synthetic::leader(-3.0, 3, 1);
     let report = judge(follower.run(), vec![at_most(FailoverFigure::Elect, 1.0, 1e9)]).remove(0);
     assert_eq!((report.holds, report.samples), (false, 0), "{report:?}");
 }
@@ -164,7 +166,7 @@ fn an_outage_at_the_healing_breaks_a_limit_as_one_at_the_fault_does() {
     let worst = self::at_most(FailoverFigure::Unavailable, 1.0, 400.0);
     let reports = judge(plan.run(), vec![at_most(400.0), at_most(600.0), worst]);
     assert_eq!(reports.iter().map(|r| r.holds).collect::<Vec<_>>(), [false, true, false], "{reports:#?}");
-    assert!(reports.iter().all(|r| r.shown.contains(", during healing")), "{reports:#?}");
+    assert!(reports.iter().all(|r| r.shown.contains(", in a later outage")), "{reports:#?}");
 }
 
 #[test]

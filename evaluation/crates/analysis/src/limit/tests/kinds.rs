@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use evaluation_run::synthetic::machine::{limit, plan, plan_with_fault};
+use evaluation_synthetic::machine::{limit, plan, plan_with_fault};
 
 use super::*;
 
@@ -29,8 +29,9 @@ fn the_figures_of_a_fault_are_those_of_the_worst_kind_even_if_it_bites_late() {
         lose_grants(&mut run, from_s..12.8);
         let lost = run.measured().filter(|o| o.outcome != OutcomeKind::Ok).count() as u64;
         let fault = failover::analyse(&run).remove(0);
-        assert_eq!((fault.unavailable.operation, fault.lost_work), (Some(OperationKind::Grant.into()), lost));
-        assert!(fault.unavailable.at_least_ms() > (12.6 - from_s) * 1e3, "{fault:#?}");
+        let outage = if from_s == 10.0 { &fault.unavailable } else { fault.later_outage().unwrap() };
+        assert_eq!((outage.operation, fault.lost_work), (Some(OperationKind::Grant.into()), lost));
+        assert!(outage.at_least_ms() > (12.6 - from_s) * 1e3, "{fault:#?}");
         assert!(fault.recover.ms().unwrap() >= 2_700.0, "{fault:#?}");
     }
 }
@@ -90,9 +91,8 @@ fn a_kind_that_is_never_answered_again_fails_unless_the_load_ends_too_soon() {
     let never_healed = |nodes: &[u64]| {
         let mut plan = plan_with_fault(&[]);
         plan.events.truncate(1);
-        let kill = |node: &u64| {
-            evaluation_run::synthetic::fault_event(loadgen_record::EventKind::Fault, 0, *node, 10.0)
-        };
+        let kill =
+            |node: &u64| evaluation_synthetic::fault_event(loadgen_record::EventKind::Fault, 0, *node, 10.0);
         plan.events.extend(nodes.iter().map(kill));
         ended(plan, 10.0)
     };
@@ -114,14 +114,14 @@ fn an_operation_that_timed_out_waited_at_least_its_timeout() {
 fn a_harmless_fault_does_not_take_over_the_outage_of_one_that_is_still_active() {
     use loadgen_record::EventKind::{Fault, Heal};
     let mut plan = plan_with_fault(&[]);
-    let event = evaluation_run::synthetic::fault_event;
+    let event = evaluation_synthetic::fault_event;
     plan.faults.push(fault(11, Target::node(3)));
     plan.events.truncate(2);
     plan.events.extend([event(Fault, 1, 3, 11.2), event(Heal, 1, 3, 11.5), event(Heal, 0, 1, 17.0)]);
     let mut run = plan.run();
     lose_grants(&mut run, 14.0..16.5);
     let first = failover::analyse(&run).remove(0);
-    assert!(first.lost_work > 30 && first.unavailable.at_least_ms() > 2_000.0, "{first:#?}");
+    assert!(first.lost_work > 30 && first.later_outage().unwrap().at_least_ms() > 2_000.0, "{first:#?}");
 }
 
 #[test]

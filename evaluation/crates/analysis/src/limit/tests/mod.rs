@@ -5,10 +5,8 @@ mod late_generator;
 mod stalls;
 mod starved;
 
-use evaluation_run::{
-    History,
-    synthetic::{SyntheticRun, fault, stage},
-};
+use evaluation_run::History;
+use evaluation_synthetic::{SyntheticRun, fault, stage};
 use loadgen_record::{
     limit::{Measured, Range},
     quantity::time,

@@ -1,6 +1,6 @@
 //! A stall of the machine is not the system's failure, and no excuse for one.
 
-use evaluation_run::synthetic::machine::{always, limit, plan, plan_with_fault, regular, stall};
+use evaluation_synthetic::machine::{always, limit, plan, plan_with_fault, regular, stall};
 use loadgen_record::MachineMetric::{
     CpuPressurePercent, OtherCpuPercent, OwnCpuPercent, OwnWriteMibS, SyncMedianMs, SyncMs, TimerLateMs,
     WriteMibS,
@@ -84,7 +84,7 @@ fn stalls_that_the_run_causes_itself_are_no_excuse() {
 #[test]
 fn an_election_in_a_stall_is_not_counted() {
     let mut plan = plan(&[]);
-    plan.events.push(evaluation_run::synthetic::leader(7.52, 1, 2));
+    plan.events.push(evaluation_synthetic::leader(7.52, 1, 2));
     let mut run = plan.run();
     stall(&mut run, TimerLateMs, &[(3.0, 3.5)]);
     assert_eq!(judged(run.clone(), "elections == 0"), ["fail", "fail"]);

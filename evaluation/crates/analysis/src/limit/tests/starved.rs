@@ -1,6 +1,6 @@
 //! Overload is only excused if other programs caused it.
 
-use evaluation_run::synthetic::machine::{always, limit, plan, plan_with_fault};
+use evaluation_synthetic::machine::{always, limit, plan, plan_with_fault};
 use loadgen_record::{
     MachineMetric::{self, CpuPressurePercent, OtherCpuPercent},
     Manifest,

@@ -36,7 +36,7 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
 
 #[test]
 fn a_limit_that_starvation_excuses_in_a_run_is_compared_as_broken() {
-    use evaluation_run::synthetic::machine::{always, limit, plan};
+    use evaluation_synthetic::machine::{always, limit, plan};
     use loadgen_record::MachineMetric::{CpuPressurePercent, OtherCpuPercent};
 
     let mut run = plan(&[]).run();

@@ -7,7 +7,7 @@ mod limits;
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_analysis::{assessment::assess, verdict::Verdict};
-use evaluation_run::synthetic::{Noise, SyntheticRun};
+use evaluation_synthetic::{Noise, SyntheticRun};
 use loadgen_scenario::{Arrival, OperationKind};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;

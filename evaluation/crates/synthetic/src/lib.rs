@@ -1,5 +1,5 @@
 //! Synthetic runs for tests, which need no cluster.
-#![allow(clippy::unwrap_used, clippy::should_implement_trait, reason = "only tests use it")]
+#![allow(missing_docs, clippy::unwrap_used, clippy::should_implement_trait, reason = "only tests use it")]
 
 pub mod generated;
 mod leader_kill;
@@ -18,7 +18,7 @@ use loadgen_scenario::{
 };
 
 pub use self::leader_kill::SyntheticRun;
-use crate::RunDirectory;
+use evaluation_run::RunDirectory;
 
 /// Writes a synthetic run like a load generator. Returns the count of its history for the manifest.
 pub fn write(folder: &Path, run: &RunDirectory, records: &[HistoryRecord]) -> HistoryCount {

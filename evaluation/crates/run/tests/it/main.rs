@@ -1,7 +1,12 @@
+//! Reads made-up run directories.
+
+#![expect(clippy::unwrap_used, reason = "tests")]
+
 mod packing;
 
-use super::*;
-use crate::synthetic::{self, SyntheticRun};
+use evaluation_run::*;
+use evaluation_synthetic::{self as synthetic, SyntheticRun};
+use loadgen_record::{StageSample, file};
 
 /// Writes a made-up run as a load generator would.
 fn written() -> (tempfile::TempDir, RunDirectory) {
@@ -34,11 +39,11 @@ fn what_was_recorded_is_read_back() {
 
 #[test]
 fn node_samples_stages_and_readback_may_be_missing() {
-    let (folder, run) = written();
+    let (folder, _) = written();
     std::fs::remove_file(folder.path().join(file::NODES)).unwrap();
     std::fs::remove_file(folder.path().join(file::STAGES)).unwrap();
     std::fs::remove_file(folder.path().join(file::READBACK)).unwrap();
-    let read = RunDirectory::read_records(folder.path(), run.scenario, &Keep::Everything).unwrap();
+    let read = RunDirectory::open(folder.path()).unwrap();
     assert!(read.nodes.is_empty() && read.stages.is_empty() && read.readback.is_none());
 }
 
@@ -46,11 +51,7 @@ fn node_samples_stages_and_readback_may_be_missing() {
 fn a_history_that_was_cut_or_exchanged_is_missed() {
     let (folder, run) = written();
     let path = folder.path().join(file::HISTORY);
-    let flaw = || {
-        RunDirectory::read_records(folder.path(), run.scenario.clone(), &Keep::Everything)
-            .unwrap()
-            .history_flaw
-    };
+    let flaw = || RunDirectory::open(folder.path()).unwrap().history_flaw;
     assert_eq!(flaw(), None);
     let whole = std::fs::read(&path).unwrap();
     // Exactly at the end of a record, where the reader sees nothing wrong.
@@ -80,13 +81,12 @@ fn a_history_that_was_cut_or_exchanged_is_missed() {
 
 #[test]
 fn damage_is_an_error_that_names_the_file() {
-    let (folder, run) = written();
+    let (folder, _) = written();
     for name in [file::HISTORY, file::EVENTS, file::MANIFEST, file::STAGES, file::READBACK] {
         let path = folder.path().join(name);
         let good = std::fs::read(&path).unwrap();
         std::fs::write(&path, b"neither one thing nor the other\n\xff").unwrap();
-        let error =
-            RunDirectory::read_records(folder.path(), run.scenario.clone(), &Keep::Everything).unwrap_err();
+        let error = RunDirectory::open(folder.path()).unwrap_err();
         assert!(error.to_string().contains(name), "{error}");
         std::fs::write(&path, good).unwrap();
     }

@@ -5,12 +5,10 @@ use std::collections::HashMap;
 use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use veil_directory::Refusal;
 
-use crate::{
-    History,
-    synthetic::{
-        Noise,
-        generated::{self, HistoryPlan},
-    },
+use evaluation_run::History;
+use evaluation_synthetic::{
+    Noise,
+    generated::{self, HistoryPlan},
 };
 
 /// An exchange: when it was sent, its number, when it ended, and what was asked and answered, in words.
@@ -26,9 +24,9 @@ fn asked(call: &Call) -> String {
     }
 }
 
-fn asked_as_shown(call: crate::Call<'_>) -> String {
+fn asked_as_shown(call: evaluation_run::Call<'_>) -> String {
     match call {
-        crate::Call::Seal { owner, grants, digest } => {
+        evaluation_run::Call::Seal { owner, grants, digest } => {
             let grants: Vec<_> = grants.iter().collect();
             format!("Seal {{ owner: {owner:?}, grants: {grants:?}, digest: {digest:?} }}")
         }
