@@ -152,7 +152,10 @@ fn two_commits_are_built_once_each_outside_of_the_working_tree() {
     assert!(refused.contains("health.p50, list_orders.p50") && !refused.contains("register"), "{refused}");
     let table = String::from_utf8(project.run(&format!("history {head}")).stdout).unwrap();
     let table = fs::read_to_string(project.path("shop").join(table.trim())).unwrap();
-    assert!(table.contains(",health.p50,list_orders.p50,") && table.contains(",verdict\n"), "{table}");
+    assert!(
+        table.contains(",health.p50,list_orders.p50,") && table.contains(",verdict,definitions\n"),
+        "{table}"
+    );
 }
 
 #[test]

@@ -40,7 +40,14 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         let [delay, confirmed] =
             [300, 600].map(|most| if seed % 4 == 0 { 0 } else { rng.random_range(1..most) });
         let failover = Failover { delay, confirmed, is_silent: seed % 5 == 3, detected, elected, outages };
-        let script = Script { latency, failovers: vec![failover.clone()], ..Script::default() };
+        // Some systems pause just as long without a fault.
+        let is_noisy = seed % 6 == 4;
+        let outages = Vec::from_iter(is_noisy.then(|| Outage {
+            during: 1_000..1_100 + length,
+            only: None,
+            refuses: false,
+        }));
+        let script = Script { latency, outages, failovers: vec![failover.clone()], ..Script::default() };
 
         let (asked, target) =
             (rng.random_range(4_000..5_000), if only.is_some() { "follower" } else { "leader" });
@@ -112,7 +119,8 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         assert_near("summary.json", fault["unavailable"]["at_most_ms"].as_f64().unwrap(), high, 0.0);
         assert_eq!(wide.text("unavailable_operation"), only.map_or("", OperationKind::name));
         outputs.assert_shown("fault-0", &times(low, high));
-        outputs.assert_shown("fault-0", "without a fault");
+        outputs.assert_shown("fault-0", if is_noisy { "(within noise: " } else { "(noise: " });
+
         only.into_iter().for_each(|_| outputs.assert_shown("fault-0", "for grant requests"));
 
         assert_eq!(outputs.find("fault-0.later_outage").is_some(), later.is_some(), "{}", outputs.summary);
@@ -127,4 +135,25 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         }
         assert_eq!(json["limits"][1]["holds"], false, "{}", json["limits"][1]);
     });
+}
+
+#[test]
+fn an_experiment_says_that_only_some_runs_had_a_later_outage() {
+    let load = "arrival = 'constant'\nmix = { grant = 100 }\nstages = [{ for = '8s', rate = 50 }]
+        [[fault]]\nat = '4s'\ndo = 'kill'\ntarget = 'leader'\nheal = '2s'";
+    let run = |outages: &[(i64, i64)]| {
+        let outages =
+            outages.iter().map(|&(from, to)| Outage { during: from..to, only: None, refuses: false });
+        let failovers =
+            vec![Failover { detected: 10, elected: 20, outages: outages.collect(), ..Failover::default() }];
+        (
+            Script { latency: Latency { least: 1, tail: 0.0 }, failovers, ..Script::default() },
+            scenario(1, 3, load),
+        )
+    };
+    let outputs = Outputs::of_experiment([run(&[(0, 200)]), run(&[(0, 200), (1_000, 1_500)])]);
+    assert_near("downtime", outputs.value("kill.unavailable.p50"), 200.0, 0.0);
+    assert_near("later outage", outputs.value("kill.later_outage.max"), 500.0, 0.0);
+    assert_eq!(outputs.figure("kill.later_outage.max").text("note"), "in 1 of 2 runs");
+    assert!(outputs.summary.contains("500 ms in 1 of 2 runs"), "{}", outputs.summary);
 }
