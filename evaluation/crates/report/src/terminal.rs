@@ -144,7 +144,8 @@ fn wrap(mut text: &str, width: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut indent = "";
     while let Some((limit, _)) = text.char_indices().nth(width - indent.len()) {
-        let spaces = || text.match_indices(' ').map(|(at, _)| at);
+        let is_in_setting = |at: &usize| text[..*at].ends_with('=') || text[*at..].starts_with(" =");
+        let spaces = || text.match_indices(' ').map(|(at, _)| at).filter(|at| !is_in_setting(at));
         let fitting = || spaces().take_while(|at| *at <= limit);
         let after =
             |marks: &[char]| fitting().filter(|at| *at > limit / 3 && text[..*at].ends_with(marks)).last();

@@ -75,7 +75,8 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime,
 pub(crate) fn first_request_s(history: &Path, start: Duration) -> Option<f64> {
     // The records from before the load come first, with negative times.
     let first = HistoryReader::open(history).ok()?.next()?.ok()?;
-    Some(start.as_secs_f64() + first.at_ns() as f64 / 1e9)
+    // In a simulation, both can be the same time, and rounding must not make that negative.
+    Some((start.as_secs_f64() + first.at_ns() as f64 / 1e9).max(0.0))
 }
 
 /// Adds the nodes, and what the cluster says of itself.

@@ -118,7 +118,16 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         assert_near("failover.csv", wide.number("unavailable_at_least_ms"), low, 0.0);
         assert_near("summary.json", fault["unavailable"]["at_most_ms"].as_f64().unwrap(), high, 0.0);
         assert_eq!(wide.text("unavailable_operation"), only.map_or("", OperationKind::name));
-        outputs.assert_shown("fault-0", &times(low, high));
+        // A bound that ends in exactly .5 may be rounded either way.
+        let words = [(-1e-6, -1e-6), (-1e-6, 1e-6), (1e-6, -1e-6), (1e-6, 1e-6)]
+            .map(|off| times(low + off.0, high + off.1));
+        outputs.assert_shown(
+            "fault-0",
+            words
+                .iter()
+                .find(|words| outputs.summary.contains(&format!("downtime {words} ")))
+                .unwrap_or(&words[0]),
+        );
         outputs.assert_shown("fault-0", if is_noisy { "(within noise: " } else { "(noise: " });
 
         only.into_iter().for_each(|_| outputs.assert_shown("fault-0", "for grant requests"));

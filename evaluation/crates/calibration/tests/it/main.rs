@@ -2,6 +2,8 @@
 //!
 //! `SEEDS=200` tries that many seeds, and `SEEDS=17..18` only that one.
 
+#![expect(clippy::unwrap_used, reason = "tests")]
+
 mod failover;
 mod intervals;
 mod load;

@@ -99,11 +99,13 @@ impl Made {
     /// The report as text for a terminal.
     pub(super) fn text(&self) -> String {
         let columns = table::columns(&self.rows);
-        let head = ["combination".to_owned(), "runs".to_owned(), "verdict".to_owned()].into_iter();
+        // The first column is repeated in each block of a wide table, so it is short.
+        let head = ["", "combination", "runs", "verdict"].map(str::to_owned).into_iter();
         let mut cells: Vec<Vec<String>> = vec![head.chain(columns.iter().map(ToString::to_string)).collect()];
-        cells.extend(self.rows.iter().map(|row| {
+        cells.extend(self.rows.iter().zip(1..).map(|(row, number): (_, u32)| {
+            let name = if self.rows.len() > 26 { number.to_string() } else { row.line.letter.to_string() };
             let values = columns.iter().map(|quantity| row.value(quantity));
-            [row.line.label.clone(), row.runs.to_string(), row.verdicts.clone()]
+            [name, row.line.label.clone(), row.runs.to_string(), row.verdicts.clone()]
                 .into_iter()
                 .chain(values)
                 .collect()

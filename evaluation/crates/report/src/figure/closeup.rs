@@ -19,7 +19,7 @@ use super::{
     Sketch,
     columns::Column,
     plot::{self, LEFT, Mark, Plot, RIGHT},
-    scale::{Scale, logarithmic_bounds},
+    scale::{Scale, logarithmic_bounds, round_up},
     theme::outcome_ink,
     timeline,
 };
@@ -34,6 +34,8 @@ const MARGIN_REQUESTS: f64 = 20.0;
 /// A bin of the throughput has at least this many requests, and there are at most this many bins.
 const BIN_REQUESTS: f64 = 4.0;
 const MAX_BINS: f64 = 60.0;
+/// A burst above this multiple of the offered load is cut off, with its height as a label.
+const BURST: f64 = 8.0;
 /// The maximum number of close-ups. All other faults are in the timeline and the tables.
 const MAX_CLOSEUPS: usize = 6;
 /// If there are more faults, those at these quantiles of *unavailable* get a close-up.
@@ -195,10 +197,18 @@ impl<'a> View<'a> {
         lane(
             drawing,
             "phases",
-            phases.iter().map(|one| (one.from_s, one.to_s, ink(one.part), String::new())).collect(),
+            phases
+                .iter()
+                .map(|one| (one.from_s.max(self.effect_s()), one.to_s, ink(one.part), String::new()))
+                .collect(),
         );
         lane(drawing, "leader", self.leaders());
         top
+    }
+
+    /// Where the fault is drawn to have taken effect, between its bounds: where the downtime began.
+    fn effect_s(&self) -> f64 {
+        self.fault.unavailable.stretch.from_s.min(self.fault.injected_s).max(self.fault.asked_s)
     }
 
     fn leaders(&self) -> Vec<(f64, f64, Ink, String)> {
@@ -212,7 +222,7 @@ impl<'a> View<'a> {
                 fault.label(node) + &term,
             )
         };
-        let until_s = if fault.elect == Elect::NotLeader { self.range.1 } else { fault.asked_s };
+        let until_s = if fault.elect == Elect::NotLeader { self.range.1 } else { self.effect_s() };
         let mut bars =
             Vec::from_iter(fault.leader_before.map(|(node, term)| tenure(node, term, self.range.0, until_s)));
         let leaders = self.run.events.iter().filter(|event| event.event == loadgen_record::EventKind::Leader);
@@ -290,9 +300,11 @@ impl<'a> View<'a> {
             )
         });
         plot::heading(drawing, y, &format!("Throughput ({what}/s)"), &legend);
-        let ceiling = timeline::ceiling(&[(0.0, self.rate)], columns.iter().map(Column::total));
+        let highest = columns.iter().map(Column::total).fold(1.1 * self.rate, f64::max);
+        let ceiling = round_up(highest.min(BURST * self.rate), 5);
         let plot = Plot { x, y: Scale::linear((0.0, ceiling), (y + 12.0 + HEIGHT, y + 12.0)) };
         plot.linear_grid(drawing, 4, plot::count);
+        self.mark_fault(drawing, &plot);
         timeline::stack(drawing, &plot, &columns);
         drawing.dashes(
             &[plot.at(self.range.0, self.rate), plot.at(self.range.1, self.rate)],
@@ -300,7 +312,6 @@ impl<'a> View<'a> {
             1.5,
             palette::OFFERED,
         );
-        self.mark_fault(drawing, &plot);
         timeline::bursts(
             drawing,
             &plot,

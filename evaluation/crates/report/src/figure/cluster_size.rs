@@ -81,7 +81,7 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
     };
     plot.linear_grid(&mut drawing, 5, plot::count);
     plot.frame(&mut drawing);
-    let mut values = Vec::new();
+    let (mut values, mut falling) = (Vec::new(), Vec::new());
     for (place, (_, mut own)) in series.into_iter().enumerate() {
         own.sort_by_key(|line| nodes(line));
         let (ink, mut curve) = (palette::run(place), Vec::new());
@@ -96,15 +96,19 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
                 ink,
             ));
         }
+        // A falling curve would cross a label on the right.
+        falling.extend(curve.windows(2).filter(|pair| pair[1].1 > pair[0].1).map(|pair| pair[0]));
         drawing.piece(&mut curve, 1.8, ink);
     }
     // Each value stands below its point, and below the values of higher points of the same size.
     values.sort_by(|a, b| a.0.0.total_cmp(&b.0.0).then(a.0.1.total_cmp(&b.0.1)));
     let mut last = (f64::NAN, 0.0);
     for ((x, y), text, ink) in values {
+        let (off, anchor) =
+            if falling.contains(&(x, y)) { (-8.0, Anchor::End) } else { (8.0, Anchor::Start) };
         let y = (y + LABEL).min(bottom - 4.0);
         last = (x, if last.0 == x { y.max(last.1 + LABEL) } else { y });
-        drawing.say(text, (x + 8.0, last.1), Anchor::Start, ink);
+        drawing.say(text, (x + off, last.1), anchor, ink);
     }
     for size in sizes {
         let x = plot.x.at(size.into());

@@ -8,7 +8,7 @@ use evaluation_drawing::{
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::{
-    quantity::{thousands, time, times},
+    quantity::{counted, thousands, time, times},
     statistics::Distribution,
 };
 
@@ -152,7 +152,9 @@ fn in_context(line: &Line, kind: &String) -> Option<String> {
         .at_most_ms
         .filter(|ms| ms.is_finite())
         .map_or_else(|| length(least), |most| times(least, most.max(least)));
-    let noise = context.noise_ms.map(|ms| format!(" (noise: {})", length(ms)));
+    let noise = context.noise_ms.map(|ms| {
+        format!(" ({}noise: {} without a fault)", if least <= ms { "within " } else { "" }, length(ms))
+    });
     let later = context.later_ms.map(|ms| format!(", longest later outage {}", length(ms)));
     Some(median + &noise.unwrap_or_default() + &later.unwrap_or_default())
 }
@@ -164,8 +166,13 @@ fn downtime(lines: &[Line]) -> Option<String> {
         Some(match std::ptr::eq(quick, slow) {
             true => format!("after a {kind} {}", in_context(quick, kind)?),
             false => format!(
-                "after a {kind} (lower bound) from {} with {} to {} with {}",
+                "after a {kind} (lower bound) from {}{} with {} to {} with {}",
                 length(short),
+                if quick.context.get(kind).and_then(|one| one.noise_ms).is_some_and(|ms| short <= ms) {
+                    " (within noise)"
+                } else {
+                    ""
+                },
                 quick.name(),
                 length(long),
                 slow.name()
@@ -201,6 +208,11 @@ fn outages(lines: &[Line], result: &str) -> Drawing {
     let mut details =
         "Each step is one fault; the curves show the share of the faults with at most this downtime"
             .to_owned();
+    if let Some(fewest @ ..MANY_FAULTS) =
+        panels.iter().flat_map(|panel| &panel.curves).map(|curve| curve.values.count()).min()
+    {
+        details += &format!("; with as few as {}, medians are rough", counted(fewest as u64, "fault"));
+    }
     if panels.iter().any(|panel| !panel.medians.is_empty()) {
         details += "; bars are 95 % intervals of the medians";
     }

@@ -84,6 +84,7 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
 /// The bars of a combination between two edges, and its name and figures below them.
 fn group(drawing: &mut Drawing, plot: &Plot, line: &Line, [left, right]: [f64; 2]) {
     let (width, (_, bottom)) = ((right - left) / line.shares.len() as f64, plot.edges());
+    let equal = plot.y.at(100.0 / line.shares.len() as f64);
     for (place, (node, share)) in line.shares.iter().enumerate() {
         let middle = left + (place as f64 + 0.5) * width;
         drawing.rect(
@@ -95,11 +96,12 @@ fn group(drawing: &mut Drawing, plot: &Plot, line: &Line, [left, right]: [f64; 2
         );
         draw_spread(drawing, share, palette::TEXT, |value, _| (middle, plot.y.at(value)));
         if width >= LABEL {
-            let above =
-                spread(share).into_iter().fold(share.value().max(100.0 / line.shares.len() as f64), f64::max);
+            let top = plot.y.at(spread(share).into_iter().fold(share.value(), f64::max));
+            // The line of equal shares must not cross the label.
+            let above = if top - equal < 22.0 { top.min(equal) } else { top };
             drawing.say(
                 format!("{:.1}", share.value()),
-                (middle, plot.y.at(above) - 7.0),
+                (middle, above - 7.0),
                 Anchor::Middle,
                 palette::TEXT,
             );
@@ -108,7 +110,7 @@ fn group(drawing: &mut Drawing, plot: &Plot, line: &Line, [left, right]: [f64; 2
             drawing.say(format!("n{node}"), (middle, bottom + 15.0), Anchor::Middle, palette::QUIET);
         }
     }
-    let equal = plot.y.at(100.0 / line.shares.len() as f64);
+
     drawing.dashes(&[(left, equal), (right, equal)], (6.0, 3.5), 1.2, palette::OFFERED);
     let figures = [
         Some(line.name()),

@@ -68,8 +68,10 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
             .join(":  ")
     };
     let mut drawing = Drawing::new();
-    let details =
-        [format!("The knee is the highest offered load that throughput keeps up with; {}", method(lines))];
+    let details = [format!(
+        "The knee is the highest offered load of which throughput is 95 %, apart from the worst second; {}",
+        method(lines)
+    )];
     let labels = if lines.len() > 1 { lines.iter().map(label).collect() } else { Vec::new() };
     let y = heading(&mut drawing, result, &details, &labels) + 30.0;
     let (top, bottom) = (y + 12.0, y + 12.0 + HEIGHT);
@@ -120,7 +122,8 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
     axis(&mut drawing, &x, bottom, "offered load (requests/s)");
 
     let x = Scale::linear((0.0, round_up(achieved, 8)), (MIDDLE.1, RIGHT));
-    let latencies: [(&str, fn(&Point) -> Option<&Repeated>); 2] =
+    type Latency = fn(&Point) -> Option<&Repeated>;
+    let latencies: [(&str, Latency); 2] =
         [("p99", |point| point.p99_ms.as_ref()), ("p50", |point| point.p50_ms.as_ref())];
     for ((name, of), top) in latencies.into_iter().zip([top, top + HEIGHT / 2.0 + 18.0]) {
         drawing.head(format!("Latency of the successes ({name})"), (MIDDLE.1, top - 12.0), 13.0);

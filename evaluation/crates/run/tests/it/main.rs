@@ -73,7 +73,7 @@ fn a_history_that_was_cut_or_exchanged_is_missed() {
     std::fs::write(&path, &other).unwrap();
     assert!(flaw().unwrap().contains("differ from those that were written"), "{:?}", flaw());
     std::fs::write(&path, &whole).unwrap();
-    let mut manifest = run.manifest.clone();
+    let mut manifest = run.manifest;
     manifest.history = None;
     manifest.write(&folder.path().join(file::MANIFEST)).unwrap();
     assert!(flaw().unwrap().contains("did not count"));
