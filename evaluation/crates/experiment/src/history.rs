@@ -155,7 +155,7 @@ impl Table {
             }
         }
         let mut writer = csv::Writer::from_writer(self.text.into_bytes());
-        for JudgedRun { numbers: run, verdict, profile } in &self.rows {
+        for JudgedRun { numbers: run, verdict, profile, .. } in &self.rows {
             let numbers = numbers(run);
             if self.head.is_empty() {
                 let metrics = numbers.iter().map(|(metric, _)| metric.name(profile.names));
@@ -262,6 +262,28 @@ mod tests {
         let text = std::fs::read_to_string(&table).unwrap();
         assert!(text.starts_with("time,run,commit,none,verdict,definitions\nthen,one,abc,1,,1\n"), "{text}");
         assert!(text.ends_with(&format!(",two,fcd257a,nan,{verdict},2\n")), "{text}");
+    }
+
+    #[test]
+    fn an_earlier_run_keeps_its_goodput_unless_it_is_compared_with_a_new_one() {
+        let folder = tempfile::tempdir().unwrap();
+        // Some answers come after the end of the load.
+        let late = |run: &mut RunDirectory| {
+            run.scenario.load.stages[1].length -= std::time::Duration::from_millis(100);
+        };
+        add(folder.path(), "new", late);
+        add(folder.path(), "old", |run| {
+            late(run);
+            run.manifest.version = "0.1.5".to_owned();
+        });
+        let goodput = |names: [&str; 2]| {
+            let mut sides = names.map(|name| vec![JudgedRun::read(&folder.path().join(name)).unwrap()]);
+            JudgedRun::restore_released(&mut sides);
+            sides.map(|side| side[0].numbers.values[&Metric::Goodput])
+        };
+        let today = goodput(["new", "new"]);
+        assert_eq!(goodput(["old", "new"]), today);
+        assert!(goodput(["old", "old"])[0] > today[0]);
     }
 
     #[test]

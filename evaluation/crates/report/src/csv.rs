@@ -3,12 +3,12 @@
 use evaluation_analysis::{
     anomalies::Episode,
     failover::{Failover, Recover, Unavailable},
-    released::Gaps,
+    released::{self, Gaps},
     series::Bucket,
     waits::Wait,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{ErrorCount, escape::cell};
+use evaluation_run::{ErrorCount, RunDirectory, escape::cell};
 use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, custom::OperationNames};
 
 use crate::deprecated;
@@ -30,7 +30,8 @@ const OUTAGE: [&str; 12] = [
 ];
 
 /// One row a fault.
-pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) -> String {
+pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> String {
+    let names = run.scenario.operation_names();
     let mut header: Vec<String> = [
         "fault",
         "kind",
@@ -81,7 +82,7 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
             number(Some(fault.injected_s)),
             number(fault.healed_s),
             number(fault.settled_s),
-            number(fault.elect.ms()),
+            number(fault.elect.ms().and(released::elect_ms(run, fault))),
             number(fault.recover.ms()),
             fault.lost_work.to_string(),
             matches!(fault.recover, Recover::Undecided { .. }).to_string(),

@@ -68,7 +68,7 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
         |index| if listed.insert(index) { run.evidence.of(index).to_vec() } else { Vec::new() };
     let faults = all.clone().map(|(fault, gaps)| FaultFields {
         today: ExtendedFault {
-            figures: Fault::of(fault, run.scenario.operation_names()),
+            figures: Fault::of(fault, run),
             instants: Instants::of(fault),
             evidence: evidence(fault.index),
         },
@@ -83,7 +83,7 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
         let own = all.clone().filter(|(fault, _)| fault.kind == kind.kind).map(|(_, gaps)| gaps);
         let length = |gaps: &Gaps| if gaps.longest.open_ended { f64::INFINITY } else { gaps.longest.ms() };
         KindFields {
-            today: Kind::of(kind),
+            today: Kind::of(kind, run, &assessment.failovers),
             unavailable_ms: OverFaults::of(&own.clone().map(length).collect()),
             unavailable_resolution_ms: own
                 .filter_map(|gaps| gaps.resolution_ms)

@@ -204,10 +204,7 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
     let gaps = released::gaps(run, &assessment.failovers);
-    folder.put(
-        file::FAILOVER,
-        csv::failover(&assessment.failovers, &gaps, run.scenario.operation_names()).as_bytes(),
-    )?;
+    folder.put(file::FAILOVER, csv::failover(run, &assessment.failovers, &gaps).as_bytes())?;
     folder.put(file::TABLE, narrow::csv(&narrow::of_run(run, assessment)).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;

@@ -462,7 +462,7 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
     let mut run = SyntheticRun::leader_kill().run();
     run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add.into());
     let faults = evaluation_analysis::failover::analyse(&run);
-    let text = csv::failover(&faults, &released::gaps(&run, &faults), run.scenario.operation_names());
+    let text = csv::failover(&run, &faults, &released::gaps(&run, &faults));
     let (header, row) = text.trim_end().split_once('\n').unwrap();
     let cells: std::collections::BTreeMap<_, _> = header.split(',').zip(row.split(',')).collect();
     let ms = |side: &str| cells[&*format!("unavailable_add_{side}_ms")].parse::<f64>().unwrap();

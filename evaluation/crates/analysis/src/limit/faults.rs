@@ -11,7 +11,10 @@ use loadgen_record::{
 use loadgen_scenario::{Comparison, FailoverFigure, Limit, OutcomeKind};
 
 use super::windows::Lateness;
-use crate::failover::{Elect, Failover, Recover, Unavailable, words};
+use crate::{
+    failover::{Elect, Failover, Recover, Unavailable, words},
+    released,
+};
 
 /// The length of the second that shows that service has recovered, s.
 const RECOVERED_S: f64 = 1.0;
@@ -222,6 +225,7 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         FailoverFigure::Recover => fault.recover_ms(),
         FailoverFigure::Unavailable | FailoverFigure::LostWork => None,
     }
+    .map(|(least, most)| (least, if released::has_first_definitions(delays.run) { least } else { most }))
     .unwrap_or((value, value));
     let stalled_ms = delays.stalled_ms(fault.injected_s, fault.injected_s + least / 1e3);
     let [value, most] = [least, most].map(|ms| match figure {

@@ -6,6 +6,7 @@ mod second;
 
 use evaluation_check::CheckReport;
 use evaluation_run::{Release, RunDirectory};
+use loadgen_scenario::FailoverFigure;
 
 pub use self::gaps::{Gaps, gaps};
 use crate::{
@@ -14,6 +15,21 @@ use crate::{
     limit::{self, LimitReport},
     verdict,
 };
+
+/// Whether 0.1.5 or an earlier release recorded the run. It keeps the `elect_ms` and the `goodput` that its users have stored.
+pub fn has_first_definitions(run: &RunDirectory) -> bool {
+    run.manifest
+        .version
+        .strip_prefix("0.1.")
+        .and_then(|patch| patch.parse::<u32>().ok())
+        .is_some_and(|patch| patch <= 5)
+}
+
+/// The field `elect_ms`: the upper bound, but in such a run the lower one. Infinite if nobody was elected.
+pub fn elect_ms(run: &RunDirectory, fault: &Failover) -> Option<f64> {
+    let earlier = fault.elect_ms().filter(|_| has_first_definitions(run));
+    earlier.map(|(least, _)| least).or(fault.figure(FailoverFigure::Elect))
+}
 
 /// The limits by the rules of the release that made the run; `None` if it had today's.
 pub(crate) fn limits(run: &RunDirectory, failovers: &[Failover]) -> Option<Vec<LimitReport>> {

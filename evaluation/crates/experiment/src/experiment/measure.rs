@@ -12,7 +12,7 @@ use evaluation_run::RunDirectory;
 use loadgen_record::{NodeSample, process_name};
 
 use crate::{
-    gate::{Metric, Numbers},
+    gate::{Metric, Numbers, as_released},
     overlay::Facts,
 };
 
@@ -107,6 +107,10 @@ pub(super) struct Measured {
     /// The program that ran it, and the machine.
     pub(super) circumstances: Facts,
     pub(super) values: BTreeMap<Quantity, f64>,
+    /// Whether an earlier release recorded it. It keeps the `goodput` and the rows of `runs.csv` that it had.
+    pub(super) has_first_definitions: bool,
+    /// Its throughput by today's definition, per second.
+    pub(super) throughput: f64,
     /// The nodes that vote, and the workers.
     pub(super) size: (u32, u32),
     /// The steps of the load, without warm-up.
@@ -128,7 +132,10 @@ impl Measured {
         path: &Path,
         Made { run, assessment, .. }: &Made,
     ) -> Self {
-        let Numbers { values, outages, interrupted, caveat, .. } = Numbers::of(path, run, assessment);
+        let Numbers { mut values, outages, interrupted, caveat, .. } = Numbers::of(path, run, assessment);
+        let as_released = as_released(run, assessment, &values);
+        let has_first_definitions = as_released.is_some();
+        values.extend(as_released.into_iter().flatten());
         let quantity = |metric: Metric| {
             let own = run.scenario.operation_names().own().find(|(kind, _)| metric == Metric::Median(*kind));
             own.map_or(Quantity::Metric(metric), |(_, name)| Quantity::RequestMedian(name))
@@ -167,6 +174,8 @@ impl Measured {
             caveat,
             circumstances: circumstances.map(|(name, value)| (name.to_owned(), value)).into(),
             values,
+            has_first_definitions,
+            throughput: load.all.throughput,
             size: (run.scenario.cluster.nodes, run.scenario.cluster.workers),
             steps: load.steps.clone(),
             outages,

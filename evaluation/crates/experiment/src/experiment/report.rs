@@ -14,7 +14,7 @@ use evaluation_run::escape::{self, cell, line};
 
 use super::{
     make::file,
-    measure::Measured,
+    measure::{Measured, Quantity},
     table::{self, Row},
 };
 
@@ -207,17 +207,21 @@ impl Made {
 
     pub(super) fn runs(&self) -> anyhow::Result<String> {
         let rows = self.measured.iter().flat_map(|run| {
-            run.values.iter().map(move |(quantity, value)| {
-                let (name, unit) = (cell(&table::name(&run.settings)), quantity.unit().to_owned());
-                [
-                    cell(&run.name),
-                    name,
-                    cell(&quantity.to_string()),
-                    unit,
-                    digits(Some(*value)),
-                    run.verdict.name().to_owned(),
-                ]
-            })
+            let is_new = |quantity: &Quantity| matches!(quantity, Quantity::Peak | Quantity::Median);
+            run.values
+                .iter()
+                .filter(move |(quantity, _)| !(run.has_first_definitions && is_new(quantity)))
+                .map(move |(quantity, value)| {
+                    let (name, unit) = (cell(&table::name(&run.settings)), quantity.unit().to_owned());
+                    [
+                        cell(&run.name),
+                        name,
+                        cell(&quantity.to_string()),
+                        unit,
+                        digits(Some(*value)),
+                        run.verdict.name().to_owned(),
+                    ]
+                })
         });
         csv(["run", "combination", "figure", "unit", "value", "verdict"], rows)
     }

@@ -36,6 +36,8 @@ pub(super) struct Row {
     /// The verdicts of all its runs: `pass`, or `1 fail, 2 pass`.
     pub(super) verdicts: String,
     pub(super) values: BTreeMap<Quantity, Value>,
+    /// Whether its `goodput` is that of an earlier release.
+    has_first_definitions: bool,
     /// The data for the figures.
     pub(super) line: Line,
 }
@@ -139,7 +141,7 @@ fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
         runs: runs.len(),
         size: first.map(|run| run.size).unwrap_or_default(),
         curve,
-        throughput: repeated(&Quantity::Metric(Metric::Goodput)),
+        throughput: Repeated::mean(runs.iter().map(|run| run.throughput), f64::INFINITY),
         p50_ms: mean(Quantity::Median),
         p99_ms: mean(Quantity::Metric(Metric::Tail)),
         succeeded: mean(Quantity::Metric(Metric::Answered)),
@@ -150,7 +152,8 @@ fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
         medians,
         tasks: first.map_or_else(Vec::new, |run| run.tasks.clone()),
     };
-    Row { runs: runs.len(), verdicts, values, line }
+    let has_first_definitions = runs.iter().any(|run| run.has_first_definitions);
+    Row { runs: runs.len(), verdicts, values, has_first_definitions, line }
 }
 
 /// The quantities that get a column: those that any combination has.
@@ -211,6 +214,9 @@ impl Row {
             let note = match quantity {
                 Quantity::Knee => curve.knee.as_ref().map(narrow::knee_note),
                 Quantity::Peak => curve.peak().map(|peak| format!("at {} offered", rate(peak.rate))),
+                Quantity::Metric(Metric::Goodput) if self.has_first_definitions => {
+                    Some("as its release defined it: successes, by when they were due".to_owned())
+                }
                 Quantity::Metric(Metric::Goodput) => Some(narrow::throughput_note(curve).to_owned()),
                 Quantity::Metric(Metric::Answered) => Some("success rate".to_owned()),
                 Quantity::Metric(Metric::Outage(_) | Metric::LongOutage(_)) => {
@@ -256,7 +262,12 @@ mod tests {
             interrupted: None,
             caveat: None,
             circumstances: Facts::new(),
-            values: [goodput].into_iter().chain(evenness.map(|value| (Quantity::Evenness, value))).collect(),
+            values: [goodput.clone()]
+                .into_iter()
+                .chain(evenness.map(|value| (Quantity::Evenness, value)))
+                .collect(),
+            has_first_definitions: false,
+            throughput: goodput.1,
             size: (3, 0),
             of_faults: vec![],
             steps: vec![],

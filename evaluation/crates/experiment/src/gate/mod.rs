@@ -20,6 +20,7 @@ pub use decision::{Decision, Finding, Row, decide, require};
 pub use estimates::{ALPHA, Looks};
 pub use metric::{Limits, MIN_LIMIT, Metric, MetricError};
 pub use numbers::Numbers;
+pub(crate) use numbers::as_released;
 pub(crate) use pairs::{JudgedRun, read_judged, unfinished};
 pub use pairs::{SetError, Sides, identify, read_run, read_set, run_folders};
 

@@ -10,6 +10,7 @@ use evaluation_analysis::{
     findings::{Kind, Rule},
     limit::{LimitReport, unexcused_if_starved},
     load::Period,
+    released,
 };
 use evaluation_run::RunDirectory;
 
@@ -92,6 +93,20 @@ impl Numbers {
     pub fn is_simulated(&self) -> bool {
         self.facts.get(alike::DRIVER).is_some_and(|driver| driver == Driver::Simulated.name())
     }
+}
+
+/// The values that the release of a run gave it, where they differ from those of today's definitions. `None` for a new run.
+pub(crate) fn as_released(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    values: &BTreeMap<Metric, f64>,
+) -> Option<Vec<(Metric, f64)>> {
+    let Period { throughput, seconds, due, .. } = &assessment.load.all;
+    // They counted a success when it was due.
+    let goodput = due.ok as f64 / seconds;
+    let cpu = values.get(&Metric::Processor).map(|ms| (Metric::Processor, ms * throughput / goodput));
+    let values = [(Metric::Goodput, goodput)].into_iter().chain(cpu).filter(|(_, value)| value.is_finite());
+    released::has_first_definitions(run).then(|| values.collect())
 }
 
 /// The failures that no comparison excuses. Limits are compared with those of the base.

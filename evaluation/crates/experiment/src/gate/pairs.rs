@@ -14,7 +14,7 @@ use super::{
     Metric, Numbers,
     alike::{facts, unlike, without_seed},
     metric::Profile,
-    numbers::MIN_ANSWERS,
+    numbers::{MIN_ANSWERS, as_released},
 };
 use crate::overlay::Facts;
 
@@ -35,6 +35,8 @@ pub(crate) struct JudgedRun {
     pub(crate) numbers: Numbers,
     pub(crate) verdict: Verdict,
     pub(crate) profile: Profile,
+    /// See [`as_released`].
+    pub(crate) as_released: Option<Vec<(Metric, f64)>>,
 }
 
 impl JudgedRun {
@@ -58,7 +60,19 @@ impl JudgedRun {
                 profile.coarse.extend((is_rare || is_short).then_some(Metric::Median(*kind)));
             }
         }
-        Ok(Self { numbers, verdict: assessment.judgement.verdict, profile })
+        let as_released = as_released(&run, &assessment, &numbers.values);
+        Ok(Self { numbers, verdict: assessment.judgement.verdict, profile, as_released })
+    }
+
+    /// Gives runs of earlier releases the values that these gave them, unless there is a new run among them. Both sides
+    /// always have one definition.
+    pub(crate) fn restore_released(sides: &mut [Vec<Self>; 2]) {
+        if sides.iter().flatten().all(|run| run.as_released.is_some()) {
+            sides
+                .iter_mut()
+                .flatten()
+                .for_each(|run| run.numbers.values.extend(run.as_released.take().into_iter().flatten()));
+        }
     }
 }
 

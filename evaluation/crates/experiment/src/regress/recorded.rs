@@ -20,7 +20,8 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     let limited = judging.limited(&[names])?;
     let limits = judging.limits(names, BTreeMap::new())?;
     let name = base.first().map_or_else(String::new, |run| run.numbers.scenario.clone());
-    let sides = [base, head];
+    let mut sides = [base, head];
+    JudgedRun::restore_released(&mut sides);
     let [base, head] =
         sides.each_ref().map(|runs| runs.iter().map(|run| run.numbers.clone()).collect::<Vec<Numbers>>());
     let shared = if judging.allow_same { Vec::new() } else { same::recordings(&base, &head) };

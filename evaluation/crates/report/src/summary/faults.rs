@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_analysis::failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable};
+use evaluation_analysis::{
+    failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable},
+    released,
+};
+use evaluation_run::RunDirectory;
 use loadgen_record::{evidence::EvidenceRow, statistics::Distribution};
 use loadgen_scenario::custom::OperationNames;
 use serde::Serialize;
@@ -27,7 +31,7 @@ pub struct Fault {
     pub injected_at_s: f64,
     /// When it was healed.
     pub healed_at_s: Option<f64>,
-    /// The time to elect a new leader, at most.
+    /// The time to elect a new leader, at most; in a run of 0.1.5 or earlier, at least.
     pub elect_ms: Option<f64>,
     /// The downtime: the outage that begins with the fault.
     pub unavailable: Outage,
@@ -76,7 +80,7 @@ pub(crate) struct Instants {
     detected_at_s: Option<f64>,
     /// The lower bound of the time to elect a new leader.
     elect_at_least_ms: Option<f64>,
-    /// Its upper bound, which is `elect_ms`.
+    /// Its upper bound.
     elect_at_most_ms: Option<f64>,
     /// The upper bound of the recovery time. `recover_ms` is the lower one.
     recover_at_most_ms: Option<f64>,
@@ -184,7 +188,8 @@ pub struct OverFaults {
 }
 
 impl Fault {
-    pub(crate) fn of(fault: &Failover, names: OperationNames) -> Self {
+    pub(crate) fn of(fault: &Failover, run: &RunDirectory) -> Self {
+        let names = run.scenario.operation_names();
         Self {
             index: fault.index,
             kind: fault.kind.clone(),
@@ -193,7 +198,7 @@ impl Fault {
             affected_leader: fault.elect != Elect::NotLeader,
             injected_at_s: rounded(fault.injected_s),
             healed_at_s: fault.healed_s.map(rounded),
-            elect_ms: fault.elect.ms().map(rounded),
+            elect_ms: fault.elect.ms().and(released::elect_ms(run, fault)).map(rounded),
             unavailable: Outage::of(&fault.unavailable, names),
             healing: fault.healing.as_ref().map(|outage| Outage::of(outage, names)),
             distinguishable: fault.is_distinguishable(),
@@ -239,11 +244,12 @@ impl Outage {
 }
 
 impl Kind {
-    pub(crate) fn of(kind: &KindFigures) -> Self {
+    pub(crate) fn of(kind: &KindFigures, run: &RunDirectory, all: &[Failover]) -> Self {
+        let own = all.iter().filter(|fault| fault.kind == kind.kind);
         Self {
             kind: kind.kind.clone(),
             n: kind.faults,
-            elect_ms: OverFaults::of(&kind.elect),
+            elect_ms: OverFaults::of(&own.filter_map(|fault| released::elect_ms(run, fault)).collect()),
             distinguishable: kind.distinguishable,
             not_compared: kind.unknown,
             unavailable_at_least_ms: OverFaults::of(&kind.unavailable),

@@ -240,12 +240,13 @@ pub struct Check {
 impl Summary {
     /// Summarizes an assessed run.
     pub fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
-        let faults = assessment
-            .failovers
-            .iter()
-            .map(|fault| Fault::of(fault, run.scenario.operation_names()))
-            .collect();
-        Self::with(run, assessment, faults, assessment.kinds.iter().map(Kind::of).collect())
+        let faults = assessment.failovers.iter().map(|fault| Fault::of(fault, run)).collect();
+        Self::with(
+            run,
+            assessment,
+            faults,
+            assessment.kinds.iter().map(|kind| Kind::of(kind, run, &assessment.failovers)).collect(),
+        )
     }
 }
 
