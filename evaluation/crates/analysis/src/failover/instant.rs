@@ -11,8 +11,8 @@ use super::{occurrence::Occurrence, tenures::Tenures};
 /// Every fault of a run, in order of time, with its instant narrowed by what the run saw of the nodes.
 pub(super) fn narrowed(run: &RunDirectory, tenures: &Tenures) -> Vec<Occurrence> {
     let mut all = Occurrence::all(&run.events);
-    // The rules of the first releases count from the confirmation.
-    for fault in all.iter_mut().filter(|_| run.release().is_none()) {
+    // Runs of earlier releases keep the confirmation.
+    for fault in all.iter_mut().filter(|_| !crate::released::has_first_definitions(run)) {
         let commands = run.evidence.of(fault.index).iter().filter(|row| row.what == COMMAND_MS);
         let command_ms = commands.filter_map(|row| row.amount).fold(0.0, f64::max);
         fault.latest_s = fault.latest_s.max(fault.asked_s + command_ms / 1e3);
