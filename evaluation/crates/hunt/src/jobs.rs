@@ -62,11 +62,11 @@ impl Jobs {
 /// Whether two runs might see each other's data, which would look like a bug.
 fn may_share_state(scenario: &Scenario) -> bool {
     let cluster = &scenario.cluster;
-    let is_shared = match cluster.custom.as_ref().map(|custom| &custom.node.source) {
-        Some(Source::Compose { .. }) => true,
-        Some(Source::Commands) => !scenario.to_toml().replace(' ', "").contains("{{data"),
-        Some(Source::Image(_)) | None => false,
-    };
+    let is_shared = cluster.custom.as_ref().is_some_and(|custom| match custom.node.source {
+        Source::Compose { .. } => true,
+        Source::Commands => !custom.node.uses_data_folder(),
+        Source::Image(_) => false,
+    });
     is_shared || cluster.is_running() || cluster.driver == Driver::Hosts || cluster.store.is_some()
 }
 
@@ -80,4 +80,25 @@ fn cpu_ticks() -> Option<[u64; 2]> {
 pub(crate) fn free_kib() -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     text.split_once("MemAvailable:")?.1.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_data_folder_of_the_nodes_keeps_copies_apart() {
+        for (node, path, is_shared) in [
+            ("command = ['n', '{{ data }}']", "/", false),
+            ("command = ['n'], env.DATA = '{{data}}/db'", "/", false),
+            ("command = ['n', '{{ vars.database }}']", "/", true),
+            ("command = ['n']", "/{{ vars.database }}?folder={{ data }}", true),
+        ] {
+            let text = format!(
+                "version = 1\nvars.database = 'a'\nnode = {{ {node} }}\nclient.http.get.request = 'GET {path}'\n\
+                 load.stages = [{{ for = '1s', rate = 1 }}]"
+            );
+            assert_eq!(may_share_state(&Scenario::parse(&text, "a.toml").unwrap()), is_shared, "{text}");
+        }
+    }
 }

@@ -383,6 +383,18 @@ impl Node {
         self.ready_timeout
     }
 
+    /// Whether every node is told its own data folder, `{{ data }}`.
+    #[doc(hidden)]
+    pub fn uses_data_folder(&self) -> bool {
+        let uses = |settings: &Settings, commands: &Option<Vec<Vec<Template>>>| {
+            let named = settings.env.iter().chain(&settings.files).map(|(_, template)| template);
+            commands.iter().flatten().flatten().chain(named).any(|template| template.uses("data"))
+        };
+        let mut own_commands = self.single.values().filter(|one| one.commands.is_some());
+        uses(&self.all, &self.all.commands)
+            && own_commands.all(|one| uses(one, &one.commands) || uses(&self.all, &None))
+    }
+
     /// Leaves out `prepare`, which an earlier run has done. The scenario is still written with it.
     #[doc(hidden)]
     pub fn skip_prepare(&mut self) {
