@@ -121,6 +121,18 @@ fn only_idempotent_requests_are_sent_twice() {
 }
 
 #[test]
+fn a_right_answer_to_one_copy_does_not_hide_a_wrong_answer_to_the_other() {
+    let Some(project) = project() else { return };
+    let rule = r#"--set=client.http.order.responses=[{ when = "text == 'again'", type = "violation" }]"#;
+    let run = project.run(&[
+        rule,
+        "--set=check.charged-once.command=['true']",
+        &trial("duplicate_request@0s+1s,together=false"),
+    ]);
+    run.exits(1).shows("findings.signature", "wrong_answer/response/order");
+}
+
+#[test]
 fn try_lists_the_calls_of_a_request_and_large_bodies_pass_unchanged() {
     let Some(project) = project() else { return };
     let (code, printed) = project.output(&["try", "--set=vars.size=100000000"]);

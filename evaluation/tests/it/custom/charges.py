@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 NODE, FOLDER, SIZE = sys.argv[1], sys.argv[2], int(sys.argv[3])
 BODY = random.randbytes(SIZE)
+SEEN = set()
 
 
 def note(file, text):
@@ -43,7 +44,8 @@ class Handler(BaseHTTPRequestHandler):
             if echo == BODY:
                 break
             note("failures", f"{order} {status}")
-        self.answer(200)
+        self.answer(200, b"again" if order in SEEN else b"")
+        SEEN.add(order)
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))

@@ -175,9 +175,17 @@ impl Http {
         };
         (trace.timing, trace.at) = (one.timing, one.at.max(other.at));
         let rank = |reply: &mut Reply| {
-            let is_ok = (reply.decompress().is_ok() || !reads_body)
-                && self.judge(sent, own, reply).is_ok_and(|judged| judged.answer == Some(Answer::Ok));
+            let judged = (reply.decompress().is_ok() || !reads_body)
+                .then(|| self.judge(sent, own, reply).ok())
+                .flatten();
+            let rule = judged
+                .as_ref()
+                .and_then(|judged| judged.rule)
+                .map(|rule| &self.plans[sent.f].request.responses[rule]);
+            let is_ok = judged.is_some_and(|judged| judged.answer == Some(Answer::Ok));
             match reply.head.status.as_u16() {
+                // A wrong answer is wrong whatever the other copy got.
+                _ if rule.is_some_and(|rule| rule.violation.is_some()) => -1,
                 // That copy may yet take effect.
                 502 | 504 => 0,
                 201 if is_ok => 1,
