@@ -26,6 +26,12 @@ pub fn has_only_node_numbers(manifest: &Manifest) -> bool {
     ["0.1.0", "0.1.1", "0.1.2", "0.1.3", "0.1.4"].contains(&manifest.version.as_str())
 }
 
+/// Whether 0.1.5 or an earlier release recorded the run.
+pub fn is_up_to_0_1_5(manifest: &Manifest) -> bool {
+    let patch = manifest.version.strip_prefix("0.1.").and_then(|patch| patch.parse::<u32>().ok());
+    patch.is_some_and(|patch| patch <= 5)
+}
+
 /// Leaves only the evidence in the detail of a crash, which began with the node's name.
 pub fn upgrade(problem: &mut NodeProblem) {
     if let Some(name) = problem.node.map(process_name)

@@ -18,11 +18,7 @@ use crate::{
 
 /// Whether 0.1.5 or an earlier release recorded the run. It keeps the `elect_ms` and the `goodput` that its users have stored.
 pub fn has_first_definitions(run: &RunDirectory) -> bool {
-    run.manifest
-        .version
-        .strip_prefix("0.1.")
-        .and_then(|patch| patch.parse::<u32>().ok())
-        .is_some_and(|patch| patch <= 5)
+    loadgen_record::legacy::is_up_to_0_1_5(&run.manifest)
 }
 
 /// The field `elect_ms`: the upper bound, but in such a run the lower one. Infinite if nobody was elected.

@@ -8,6 +8,8 @@ use crate::quantity::{percent, time};
 /// If stalls take more of the measured time, a limit that excludes them is undecided. A program that does
 /// nothing but write and sync large files stalls a disk for about 85 % of the time.
 pub const MAX_STALLED_SHARE: f64 = 0.95;
+/// The same for a limit that unanswered requests break. The more time is left out, the likelier it hides a real outage.
+const MAX_SHARE_FOR_LOSSES: f64 = 0.25;
 
 /// The stalls of a run as a limit is measured without them: none, all, and also competition for the CPU and pauses of
 /// the load generator.
@@ -42,10 +44,13 @@ impl Exclusions {
             // There is nothing to leave out.
         } else if limit.excludes_stalls {
             let had_samples = judged.samples > 0;
+            let has_losses = !judged.holds && matches!(limit.metric, Metric::OkRatio | Metric::Count(_));
+            let most =
+                if has_losses && !stalls.excuses_any_loss { MAX_SHARE_FOR_LOSSES } else { MAX_STALLED_SHARE };
             judged = report(1);
             judged.shown.push_str(&format!(", without {left_out}"));
-            if judged.holds && stalls.share() > MAX_STALLED_SHARE {
-                let (share, most) = (percent(stalls.share()), percent(MAX_STALLED_SHARE));
+            if judged.holds && stalls.share() > most {
+                let (share, most) = (percent(stalls.share()), percent(most));
                 judged
                     .shown
                     .push_str(&format!("; that is {share} of the load, and at most {most} may be excluded"));

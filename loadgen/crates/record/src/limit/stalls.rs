@@ -100,6 +100,8 @@ pub struct Stalls {
     paused: Spans,
     /// Whether a delay only excuses the operations that it hit. In earlier releases, the longest one excused all.
     is_strict: bool,
+    /// Whether they may excuse any share of unanswered requests, as in earlier releases.
+    pub(super) excuses_any_loss: bool,
     /// The length of the stages that are no warm-up, and how much of them is excluded, s.
     measured_s: (f64, f64),
 }
@@ -180,6 +182,7 @@ impl Stalls {
             pauses,
             paused: with_backlogs(&held_up, operations),
             is_strict,
+            excuses_any_loss: crate::legacy::is_up_to_0_1_5(manifest),
             measured_s,
         }
     }

@@ -36,6 +36,23 @@ fn a_machine_that_stalls_nearly_always_shows_nothing() {
 }
 
 #[test]
+fn stalls_excuse_unanswered_requests_only_in_a_quarter_of_the_run() {
+    for (until_s, version, expected) in
+        [(6.0, "0.1.6", "pass"), (17.0, "0.1.6", "inconclusive"), (17.0, "0.1.5", "pass")]
+    {
+        let mut run = plan(&[]).run();
+        run.manifest.version = version.to_owned();
+        for operation in
+            run.history.operations.iter_mut().filter(|o| (3.1..until_s - 0.1).contains(&o.due_s()))
+        {
+            operation.outcome = OutcomeKind::Failed;
+        }
+        stall(&mut run, SyncMs, &[(3.0, until_s)]);
+        assert_eq!(judged(run, "ok_ratio >= 0.99")[1], expected, "until {until_s} s in {version}");
+    }
+}
+
+#[test]
 fn a_stall_does_not_excuse_too_many_successes() {
     let mut run = plan(&[]).run();
     stall(&mut run, SyncMs, &[(0.2, 15.0)]);
