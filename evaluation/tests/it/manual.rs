@@ -36,14 +36,37 @@ fn the_page_of_strategies_is_up_to_date() {
 }
 
 #[test]
-fn the_page_of_doubts_is_up_to_date() {
-    let mut body = "For these reasons, a failure may not be the system's. It is still reported, but the \
-                    [verdict](verdict.md) is *inconclusive*.\n\n| reason | applies if |\n| --- | --- |\n"
-        .to_owned();
-    for reason in evaluation_analysis::findings::doubt::REASONS {
-        body += &format!("| `{}` | {} |\n", reason.name, reason.about);
+fn the_page_of_rules_is_up_to_date() {
+    let mut body = "A run [passes](verdict.md) if all of these hold. A finding's signature begins with its kind and its rule.\n\n\
+                    | a pass requires | otherwise, the finding is |\n| --- | --- |\n".to_owned();
+    for rule in loadgen_judge::rules::RULES {
+        body += &format!("| {} | {} |\n", rule.about, rule.findings);
     }
-    generated("doubts", "Doubts", "the table in `evaluation/crates/analysis`", &body);
+    generated("pass-rules", "Rules for a pass", "the table in `loadgen/crates/judge`", &body);
+}
+
+#[test]
+fn the_page_of_excuses_is_up_to_date() {
+    use loadgen_judge::excuses::{Bound, EXCUSES, Effect, Scope};
+
+    let mut body = "For these reasons, something that looks like a failure does not fail a run. The first one that applies counts. What is \
+                    *expected* is listed in the report, and the run can pass. A *doubt* is reported as a finding, and the \
+                    [verdict](verdict.md) is inconclusive.\n\n| excuse | effect | needs a fault on | until | applies if |\n| --- | --- | --- | --- | --- |\n".to_owned();
+    for excuse in EXCUSES {
+        let effect = if excuse.effect == Effect::Expected { "expected" } else { "doubt" };
+        let scope = match excuse.scope {
+            Scope::Own => "that member",
+            Scope::Other => "another member",
+            Scope::Any => "any member",
+            Scope::NoFault => "",
+        };
+        let until = match excuse.bound {
+            Bound::AfterHeal(time) => format!("{} s after the heal", time.as_secs()),
+            Bound::Until(event) => event.to_owned(),
+        };
+        body += &format!("| `{}` | {effect} | {scope} | {until} | {} |\n", excuse.name, excuse.about);
+    }
+    generated("excuses", "Excuses", "the table in `loadgen/crates/judge`", &body);
 }
 
 #[test]

@@ -290,7 +290,7 @@ pub struct Pass {
     pub implied: Vec<Implied>,
 }
 
-convert!(Pass = loadgen_scenario::Pass { history, implied; limits });
+convert!(Pass = loadgen_scenario::Pass { history, implied; limits } + { error_tolerance: None, latency_tolerance: None });
 
 /// One limit: `metric comparison value [@ scope, …]`.
 #[derive(Debug, Clone, PartialEq)]

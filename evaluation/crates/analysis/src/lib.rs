@@ -12,6 +12,7 @@ pub mod growth;
 pub mod heat_map;
 pub mod inference;
 pub mod knee;
+pub mod lasting;
 pub mod limit;
 pub mod load;
 mod pace;
@@ -20,5 +21,7 @@ mod range_maximum;
 pub mod released;
 pub mod series;
 mod tally;
-pub mod verdict;
+
 pub mod waits;
+
+pub use loadgen_judge::verdict;

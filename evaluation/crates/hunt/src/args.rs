@@ -117,6 +117,10 @@ impl HuntArgs {
         }
         base.pass.limits.retain(|limit| limit.resource().is_some());
         base.pass.implied = vec![Implied::WholeHistory];
+        // A standard workload becomes slow at the rates and sizes that a hunt gives it.
+        if base.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some()) {
+            base.pass.latency_tolerance.get_or_insert(loadgen_judge::steady::SLOWDOWN);
+        }
         base.clone().settle()?;
         let measured = base.load.stages.iter().filter(|stage| !stage.warmup).map(|stage| stage.length).sum();
         let settings = Settings {

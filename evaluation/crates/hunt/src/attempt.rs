@@ -3,6 +3,7 @@
 //! Its standard input is a socket. There it sends each [`Message`] as a line of JSON.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{self, BufRead as _, BufReader, Write as _},
     os::fd::AsFd as _,
@@ -12,7 +13,7 @@ use std::{
 };
 
 use clap::Args;
-use evaluation_analysis::findings::{checks, properties};
+use evaluation_analysis::findings::{checks, signature_of};
 use evaluation_experiment::child;
 use evaluation_run::RunDirectory;
 use loadgen_record::properties::Property;
@@ -51,6 +52,9 @@ pub struct AttemptArgs {
     /// The signature of a violation after which the trials go on.
     #[arg(long)]
     tolerated: Vec<String>,
+    /// The same once there has been a fault of some type: TYPE=SIGNATURE.
+    #[arg(long)]
+    tolerated_after: Vec<String>,
     /// Ask the hunt for each trial.
     #[arg(long)]
     ask: bool,
@@ -76,6 +80,8 @@ pub(crate) enum Message {
 struct Parent {
     args: AttemptArgs,
     socket: Mutex<File>,
+    /// The types of the run's faults so far.
+    kinds: Mutex<BTreeSet<&'static str>>,
     /// When the history may next be checked; `None` if it is only checked at the end, or is suspect already.
     next_check: Mutex<Option<Instant>>,
     error: Mutex<Option<HuntError>>,
@@ -108,7 +114,9 @@ impl Parent {
         let mut line = String::new();
         BufReader::new(&*self.socket.lock()).read_line(&mut line)?;
         let Some(text) = serde_json::from_str::<Option<String>>(&line)? else { return Ok(None) };
-        Ok(Some(Scenario::parse(&text, "the drawn trial")?.faults))
+        let faults = Scenario::parse(&text, "the drawn trial")?.faults;
+        self.kinds.lock().extend(faults.iter().map(|fault| fault.kind.name()));
+        Ok(Some(faults))
     }
 }
 
@@ -125,7 +133,10 @@ impl Search for Parent {
     }
 
     fn tolerates(&self, property: &Property) -> bool {
-        properties::signature(property).is_some_and(|signature| self.args.tolerated.contains(&signature))
+        signature_of(property).is_some_and(|signature| {
+            let follows = |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
+            self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
+        })
     }
 
     fn has_raised_rate(&self) -> bool {
@@ -146,7 +157,9 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     // The checks of built-in systems need the final state.
     let can_peek = args.peek && usual.scenario.checks_history() && usual.scenario.cluster.custom.is_some();
     let next_check = can_peek.then(Instant::now).into();
-    let parent = Arc::new(Parent { args: args.clone(), socket, next_check, error: Mutex::default() });
+    let written = usual.scenario.faults.iter().filter(|_| !args.ask);
+    let kinds = Mutex::new(written.map(|fault| fault.kind.name()).collect());
+    let parent = Arc::new(Parent { args: args.clone(), socket, kinds, next_check, error: Mutex::default() });
     // It ends with the run, whose error is in the reply.
     let listener = Arc::downgrade(&parent);
     loadgen_console::listen(Box::new(move |line| {

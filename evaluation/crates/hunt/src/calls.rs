@@ -105,7 +105,7 @@ fn covers(wide: &CallPoint, narrow: &CallPoint) -> bool {
         && name::matches(&previous(wide), &previous(narrow))
 }
 
-/// For each call point of a shard, how often each type of fault took effect there in a decided run.
+/// For each call point of a shard, how often each type of fault took effect there.
 #[derive(Debug, Default)]
 pub(crate) struct CallCoverage(BTreeMap<CallPoint, BTreeMap<&'static str, u64>>);
 
@@ -121,9 +121,14 @@ impl CallCoverage {
         }
     }
 
+    /// How many were broken, and how many there are.
+    pub(crate) fn counts(&self) -> (usize, usize) {
+        (self.0.values().filter(|counts| !counts.is_empty()).count(), self.0.len())
+    }
+
     /// `112 of 120 call points were broken, by 300 faults`; `None` if there are none.
     pub(crate) fn describe(&self) -> Option<String> {
-        let broken = self.0.values().filter(|counts| !counts.is_empty()).count();
+        let (broken, _) = self.counts();
         let faults = counted(self.0.values().flat_map(BTreeMap::values).sum(), "fault");
         let all = counted(self.0.len() as u64, "call point");
         let unnamed =

@@ -18,8 +18,11 @@ struct MemberCoverage {
     member: String,
     #[serde(skip)]
     label: String,
-    /// Each type that applies, and how often it took effect in a decided run.
+    /// Each type that applies, and how often it took effect.
     faults: BTreeMap<&'static str, u64>,
+    /// Those that did so in a decided run. Only they count for a pass.
+    #[serde(skip)]
+    decided: BTreeSet<String>,
     /// Whether its absence has changed an answer or a check; `None` if it was never away for long enough.
     exercised: Option<bool>,
 }
@@ -41,6 +44,7 @@ impl Coverage {
                 member: info.member.to_string(),
                 label: info.label.clone(),
                 faults,
+                decided: BTreeSet::new(),
                 exercised: None,
             }
         };
@@ -48,9 +52,19 @@ impl Coverage {
         Self(targets.map(of).filter(|one| !one.faults.is_empty()).collect())
     }
 
-    pub(crate) fn add(&mut self, hit: &Hit) {
-        let members = self.0.iter_mut().filter(|one| hit.members.contains(&one.member));
-        members.filter_map(|one| one.faults.get_mut(&*hit.kind)).for_each(|count| *count += 1);
+    pub(crate) fn add(&mut self, hit: &Hit, is_decided: bool) {
+        for one in self.0.iter_mut().filter(|one| hit.members.contains(&one.member)) {
+            let Some(count) = one.faults.get_mut(&*hit.kind) else { continue };
+            *count += 1;
+            one.decided.extend(is_decided.then(|| hit.kind.clone()));
+        }
+    }
+
+    /// The members that no decided run has killed.
+    pub(crate) fn never_killed(&self) -> Vec<&str> {
+        const KILLS: [&str; 2] = ["kill", "power_cut"];
+        let spared = self.0.iter().filter(|one| KILLS.iter().all(|kind| !one.decided.contains(*kind)));
+        spared.map(|one| &*one.label).collect()
     }
 
     /// Leaves out the members that can no longer take a fault, such as jobs that have ended.
@@ -73,11 +87,7 @@ impl Coverage {
 
     /// The members on which no fault took effect.
     fn missed(&self) -> Vec<&str> {
-        self.0
-            .iter()
-            .filter(|one| one.faults.values().all(|count| *count == 0))
-            .map(|one| &*one.label)
-            .collect()
+        self.0.iter().filter(|one| one.decided.is_empty()).map(|one| &*one.label).collect()
     }
 
     pub(crate) fn kinds(&self) -> BTreeSet<&'static str> {
@@ -88,8 +98,7 @@ impl Coverage {
     /// the types outside this table that took effect, such as those at calls.
     pub(crate) fn gap(&self, others: usize) -> Option<(String, f64)> {
         let (missed, kinds) = (self.missed(), self.kinds());
-        let tried =
-            kinds.iter().filter(|kind| self.0.iter().any(|one| one.faults.get(*kind) > Some(&0))).count();
+        let tried = kinds.iter().filter(|kind| self.0.iter().any(|one| one.decided.contains(**kind))).count();
         let text = match missed[..] {
             [] if 2 * tried + others >= kinds.len() => return None,
             [] => format!("only {tried} of {} types of faults took effect", kinds.len()),

@@ -25,6 +25,8 @@ pub(crate) enum Resolution {
     Confirmed,
     /// The system was only late, and was in time when it was tried again.
     Cleared,
+    /// Further runs have shown that it comes from the age of the system, or from isolating its nodes.
+    Expected,
 }
 
 /// A finding that may not be the system's.
@@ -36,6 +38,8 @@ pub(crate) struct Doubt {
     /// Something wrong that has happened may be a rare race, so no later run clears it.
     #[serde(skip)]
     can_be_cleared: bool,
+    #[serde(skip)]
+    pub(crate) is_of_isolation: bool,
 }
 
 /// In the order in which they came.
@@ -56,6 +60,7 @@ impl Doubts {
             text: text.clone(),
             resolution: Resolution::Open,
             can_be_cleared: *is_lateness,
+            is_of_isolation: false,
         });
         Some(self.0.len() - 1)
     }
@@ -68,6 +73,42 @@ impl Doubts {
         } else if doubt.can_be_cleared && outcome.is_clean() && run.plan.trials.is_empty() {
             doubt.resolution = Resolution::Cleared;
         }
+    }
+
+    /// Lists something that is no failure, once.
+    pub(crate) fn add_expected(&mut self, Finding { signature, text, .. }: &Finding) {
+        let resolution = Resolution::Expected;
+        if self.0.iter().all(|one| (&one.signature, one.resolution) != (signature, resolution)) {
+            self.0.push(Doubt {
+                signature: signature.clone(),
+                text: text.clone(),
+                resolution,
+                can_be_cleared: false,
+                is_of_isolation: false,
+            });
+        }
+    }
+
+    /// Takes note that isolation, and not the system, has caused the one with this signature.
+    pub(crate) fn blame_isolation(&mut self, signature: &str) {
+        let mut open = self.0.iter_mut().filter(|one| one.resolution == Resolution::Open);
+        if let Some(doubt) = open.find(|one| one.signature == signature && one.is_of_isolation) {
+            doubt.resolution = Resolution::Expected;
+        }
+    }
+
+    /// Adds a wrong answer or a crash of the run that tries isolation.
+    pub(crate) fn add_of_isolation(&mut self, Finding { signature, text, .. }: &Finding) {
+        let text = format!(
+            "{text}, in a run that tried isolated nodes; set node.network to hunt with or without them"
+        );
+        self.0.push(Doubt {
+            signature: signature.clone(),
+            text,
+            resolution: Resolution::Open,
+            can_be_cleared: false,
+            is_of_isolation: true,
+        });
     }
 
     pub(crate) fn first_open(&self) -> Option<&Doubt> {

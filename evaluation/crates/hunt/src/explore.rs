@@ -20,6 +20,7 @@ use crate::{
     error::{HuntError, Result},
     findings::Reproduction,
     jobs::Jobs,
+    outcome::Outcome,
     output, page, plan,
     planner::{Purpose, Run},
     pool::{self, Judged, Pool, STOPPED},
@@ -53,6 +54,8 @@ struct Hunt<'a> {
     /// The first run of each finding, with the index of that.
     failures: Vec<(usize, Failure)>,
     undecided: Option<Judged>,
+    /// The runs that wait for their controls.
+    held: Vec<(Purpose, Run, Judged)>,
 }
 
 /// Searches, and shrinks what was found.
@@ -63,6 +66,7 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
     let mut search = Search::new(request, args.faults.clone(), inventory)?;
     search.summary.page = args.keep_going.then_some(page);
     pool.tolerated.replace(search.summary.findings.tolerated());
+    pool.tolerated_after.replace(search.summary.findings.tolerated_after());
     console::remark("starting the system");
     let (progress, activity) = (args.common.progress(), (String::new(), began));
     let hunt = RefCell::new(Hunt {
@@ -77,6 +81,7 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
         fatal: None,
         failures: Vec::new(),
         undecided: None,
+        held: Vec::new(),
     });
     let mut result = make_runs(&hunt, pool).await;
     let mut hunt = hunt.into_inner();
@@ -153,7 +158,7 @@ impl Hunt<'_> {
         let may_begin = match self.search.ready_s {
             None => running == 0 && !left.is_zero(),
             // A doubt is worth more time.
-            Some(_) if matches!(self.search.planner.queue.front(), Some((Purpose::Retry(_), _))) => {
+            Some(_) if self.search.planner.queue.iter().any(|(purpose, _)| purpose.is_follow_up()) => {
                 self.jobs.has_room(running) && (running == 0 || known.is_store())
             }
             Some(_) if left <= 8 * known.election() => false,
@@ -187,32 +192,55 @@ impl Hunt<'_> {
             ));
         }
         let text = trial.as_deref().map(|trial| describe_all(trial, &self.search.planner.known.base.cluster));
-        self.show(Some(text.unwrap_or("checking the run".to_owned())));
+        let control =
+            matches!(run.purpose, Purpose::Control(..)).then(|| "a control without faults".to_owned());
+        self.show(Some(control.or(text).unwrap_or("checking the run".to_owned())));
         Some(plan::with_faults(&run.plan.scenario, &trial?))
     }
 
     /// Takes note of a run. Returns whether the search goes on.
-    fn end_run(&mut self, mut run: Run, result: Result<Option<Judged>>) -> Result<bool> {
+    fn end_run(&mut self, mut run: Run, mut result: Result<Option<Judged>>) -> Result<bool> {
         self.show(None);
+        if let Some(place) = self.held.iter().position(|(purpose, ..)| *purpose == run.purpose) {
+            let control = result.as_mut().ok().and_then(Option::as_mut).map(|judged| &mut judged.outcome);
+            self.release(place, control)?;
+            if result.is_err() || !self.goes_on() {
+                return Ok(self.goes_on());
+            }
+        }
         let Search { planner, summary, ready_s, .. } = &mut self.search;
         // An error in the first run is usually the scenario's, but a night is not to be lost to a race at the start.
         let allowed_errors = if ready_s.is_some() { MAX_ERRORS } else { u32::from(self.args.keep_going) };
         match result {
             Ok(None) => {
                 summary.interrupted = Some("a run did not end in time, so a node may hang".to_owned());
+                self.search.add_unjudged(&run);
             }
-            Ok(Some(judged)) => {
+            Ok(Some(mut judged)) => {
                 self.errors = 0;
+                if self.search.queue_control(&run, &mut judged.outcome, !self.args.keep_going) {
+                    let first = judged
+                        .outcome
+                        .findings
+                        .iter()
+                        .find(|one| one.needs_control)
+                        .map(|one| escape::line(&one.text));
+                    self.progress.remark(&format!(
+                        "{}; checking whether the load alone does that",
+                        first.unwrap_or_default()
+                    ));
+                    self.held.push((self.search.planner.queue[0].0, run, judged));
+                    return Ok(true);
+                }
+
                 let tolerated = self.pool.tolerated.borrow().len();
                 self.add(run, judged)?;
                 // Another start would end in the same way.
                 let never_works =
                     self.search.ready_s.is_none() && self.pool.tolerated.borrow().len() == tolerated;
-                return Ok(!never_works
-                    && !self.is_stuck()
-                    && (self.args.keep_going || self.failures.is_empty()));
+                return Ok(!never_works && self.goes_on());
             }
-            Err(_) if run.purpose == Purpose::Isolation => {}
+            Err(_) if run.purpose.is_isolation() => {}
             Err(error) if self.errors == allowed_errors => return Err(error),
             Err(error) => {
                 self.errors += 1;
@@ -225,6 +253,17 @@ impl Hunt<'_> {
             }
         }
         Ok(true)
+    }
+
+    fn goes_on(&self) -> bool {
+        !self.is_stuck() && (self.args.keep_going || self.failures.is_empty())
+    }
+
+    /// Counts a run that has waited for its control; `None` if that has not ended.
+    fn release(&mut self, place: usize, control: Option<&mut Outcome>) -> Result<()> {
+        let (_, run, mut judged) = self.held.remove(place);
+        self.search.apply_control(&run, &mut judged.outcome, control);
+        self.add(run, judged)
     }
 
     fn add(&mut self, mut run: Run, mut judged: Judged) -> Result<()> {
@@ -271,6 +310,10 @@ impl Hunt<'_> {
     }
 
     async fn finish(&mut self) -> Result<()> {
+        // After a finding, the hunt makes no further control.
+        while !self.held.is_empty() {
+            self.release(0, None)?;
+        }
         let is_stuck = self.is_stuck();
         if let Some(run) = self.undecided.take().filter(|_| self.args.keep_going || self.failures.is_empty())
         {

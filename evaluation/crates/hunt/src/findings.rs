@@ -79,17 +79,30 @@ impl Findings {
 
     /// Why the scenario accepts a finding of a run with these faults, if it does.
     pub(crate) fn reason(&self, finding: &Finding, outcome: &Outcome, faults: &[Fault]) -> Option<&str> {
-        let had = |kind: &String| suspects(finding, outcome, faults).iter().any(|one| one.kind == kind);
-        let mut alike = self.accept.iter().filter(|one| finding.has_signature(&one.signature));
-        alike.find(|one| one.faults.is_empty() || one.faults.iter().any(had)).map(|one| &*one.reason)
+        finding.accepted_by(&self.accept, outcome.until(finding, faults)).map(|one| &*one.reason)
     }
 
-    /// Lets no accepted finding explain another anomaly away, and leaves no accepted one in doubt.
+    /// The trial of a finding that is only accepted for an earlier fault. Repeating it alone shows whether it is the cause.
+    pub(crate) fn other_suspect<'a>(
+        &self,
+        finding: &Finding,
+        outcome: &Outcome,
+        faults: &'a [Fault],
+    ) -> Option<&'a [Fault]> {
+        let trial =
+            outcome.trial_of(finding, faults).filter(|trial| !trial.is_empty() && !finding.is_anomaly)?;
+        (self.reason(finding, outcome, faults).is_some()
+            && finding.accepted_by(&self.accept, trial).is_none())
+        .then_some(trial)
+    }
+
+    /// Lets no accepted finding explain another away, and leaves no accepted one in doubt.
     pub(crate) fn uncover(&self, outcome: &mut Outcome, faults: &[Fault]) {
         let is_accepted = |one: &Finding| self.reason(one, outcome, faults).is_some();
         let (mut accepted, doubts): (Vec<_>, _) = outcome.doubts.iter().cloned().partition(is_accepted);
-        if outcome.findings.iter().any(|one| one.is_anomaly && is_accepted(one)) {
-            accepted.extend(outcome.consequences.extract_if(.., |one| one.is_anomaly));
+        // Other outages still count as its consequences.
+        if outcome.findings.iter().any(is_accepted) {
+            accepted.extend(outcome.consequences.extract_if(.., |one| one.is_anomaly || one.is_check));
         }
         outcome.findings.append(&mut accepted);
         outcome.doubts = doubts;
@@ -175,6 +188,14 @@ impl Findings {
         accepted
             .chain(self.failures().filter(|entry| entry.triggers.is_empty()).map(|entry| &entry.signature))
             .cloned()
+            .collect()
+    }
+
+    /// Those that need not end a run once it has had a certain type of fault, as `TYPE=SIGNATURE`.
+    pub(crate) fn tolerated_after(&self) -> Vec<String> {
+        self.accept
+            .iter()
+            .flat_map(|one| one.faults.iter().map(|kind| format!("{kind}={}", one.signature)))
             .collect()
     }
 

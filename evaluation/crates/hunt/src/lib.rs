@@ -7,6 +7,7 @@
 mod args;
 mod attempt;
 mod calls;
+mod control;
 mod coverage;
 mod doubts;
 mod error;

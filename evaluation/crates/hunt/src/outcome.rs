@@ -1,6 +1,6 @@
 //! What a run tells its hunt. The findings are those of the run's own verdict, and none is left out.
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use evaluation_analysis::{
     absences::Absences,
@@ -8,9 +8,12 @@ use evaluation_analysis::{
     findings::{self, Kind, Rule, Variant},
 };
 use evaluation_run::{Operation, RunDirectory};
+pub(crate) use loadgen_judge::search::Found as Finding;
+use loadgen_judge::{excuses, search::Control, steady::Count};
 use loadgen_record::{
     Event, EventKind,
     evidence::finding::MISSED,
+    excused::Excused,
     interruption::Cause,
     properties::{Property, Source},
     trials::{State, TrialRecord},
@@ -22,50 +25,6 @@ use crate::growth::Growth;
 
 /// An operation with a lower latency has not waited in a queue.
 const FAST_NS: u64 = 25_000_000;
-
-/// Something that a correct system never does.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Finding {
-    pub(crate) signature: String,
-    /// Those that it has in a run without trials.
-    pub(crate) other_signatures: Vec<String>,
-    /// Whether it only shows in a long run.
-    pub(crate) takes_time: bool,
-    /// Whether something did not happen in time, as opposed to something wrong that has happened.
-    pub(crate) is_lateness: bool,
-    /// Whether a request no longer works.
-    pub(crate) is_outage: bool,
-    /// Whether a checker found it in the history. Its trial is then only a guess.
-    pub(crate) is_anomaly: bool,
-    /// Whether its signature names the cause, and not only a symptom.
-    pub(crate) has_cause: bool,
-    pub(crate) text: String,
-    /// The index of its trial, if that is known; 0 stands for the start.
-    pub(crate) trial: Option<usize>,
-    /// The fault whose mechanism may have caused it.
-    pub(crate) doubted_fault: Option<usize>,
-}
-
-impl Finding {
-    fn of(found: &findings::Finding) -> Self {
-        Self {
-            signature: found.signature(),
-            other_signatures: found.other_signatures().iter().map(ToString::to_string).collect(),
-            takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
-            is_lateness: found.is_lateness() || found.kind >= Kind::Incomplete,
-            is_outage: found.rule == Rule::Steady,
-            is_anomaly: matches!(found.rule, Rule::Check(_)),
-            has_cause: found.cause.is_some(),
-            text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
-            trial: found.trial,
-            doubted_fault: found.doubt.as_ref().and_then(|doubt| doubt.fault),
-        }
-    }
-
-    pub(crate) fn has_signature(&self, signature: &str) -> bool {
-        self.signature == signature || self.other_signatures.iter().any(|other| other == signature)
-    }
-}
 
 /// A fault that took effect.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -95,6 +54,10 @@ pub(crate) struct Outcome {
     /// How long the load has lasted.
     pub(crate) load_s: f64,
     pub(crate) operations: u64,
+    /// How many requests of each name there were, and how many of those did not succeed.
+    pub(crate) errors: BTreeMap<String, Count>,
+    /// What a fault was expected to cause.
+    pub(crate) excused: Vec<Excused>,
     /// How many faults were injected.
     pub(crate) injected: usize,
     /// Those that took effect.
@@ -126,7 +89,7 @@ impl Outcome {
         let assessment = assess(run);
         let all = &assessment.findings;
         let those = |which: &dyn Fn(&findings::Finding) -> bool| {
-            all.iter().filter(|one| which(one)).map(Finding::of).collect()
+            all.iter().filter(|one| which(one)).map(|one| Finding::of(one, &run.scenario)).collect()
         };
         let is_open = |one: &findings::Finding| {
             (one.kind == Kind::Undecided && (one.rule == Rule::Steady || one.violations > 0))
@@ -135,6 +98,10 @@ impl Outcome {
         let fast =
             run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
         let commands = run.properties.executions.iter().filter(|one| one.source == Source::Command);
+        let errors = assessment.by_operation.iter().map(|(kind, tally)| {
+            let bad = tally.failed + tally.unknown;
+            (run.scenario.operation_name(*kind).to_owned(), Count { all: tally.ok + bad, bad })
+        });
         let mut outcome = Self {
             findings: those(&|one| one.is_failure() && !one.is_consequence(all)),
             consequences: those(&|one| one.is_failure() && one.is_consequence(all)),
@@ -142,6 +109,8 @@ impl Outcome {
             trials: run.trials.clone(),
             load_s: run.end_s(),
             operations: assessment.total.offered + commands.count() as u64,
+            errors: errors.collect(),
+            excused: run.excused.iter().filter(|row| !excuses::is_doubt(row)).cloned().collect(),
             fault_error: all
                 .iter()
                 .find(|one| is_fault_error(one))
@@ -210,6 +179,26 @@ impl Outcome {
             && self.doubts.is_empty()
             && self.undecided.is_none()
             && self.trials.iter().all(|one| one.state == State::Steady)
+    }
+
+    /// How many requests were sent.
+    pub(crate) fn requests(&self) -> u64 {
+        self.errors.values().map(|count| count.all).sum()
+    }
+
+    /// What it shows as a control.
+    pub(crate) fn as_control(&self) -> Control<'_> {
+        Control {
+            found: self.findings.iter().chain(&self.consequences).chain(&self.doubts).collect(),
+            errors: &self.errors,
+            has_ended_steady: self.trials.iter().all(|one| one.state == State::Steady),
+        }
+    }
+
+    /// Of the faults of its run, those up to the end of a finding's trial.
+    pub(crate) fn until<'a, T>(&self, finding: &Finding, faults: &'a [T]) -> &'a [T] {
+        let trial = finding.trial.and_then(|index| self.trials.get(index));
+        trial.and_then(|trial| faults.get(..trial.fault_numbers().end)).unwrap_or(faults)
     }
 
     /// Of the faults of its run, those of a finding's trial.

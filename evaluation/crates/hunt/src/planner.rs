@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
+use loadgen_judge::steady::may_cure;
 use loadgen_run::search::Status;
 use loadgen_scenario::{
     Arrival, Fault, Scenario, ScenarioError, Target,
@@ -43,6 +44,23 @@ pub(crate) enum Purpose {
     /// Traffic can bypass the link proxy, so nodes are better isolated. But that breaks those that reach each other on
     /// loopback, which would look like a bug. This run shows whether it works.
     Isolation,
+    /// It shows whether a wrong answer or a crash in that run comes from the isolation.
+    IsolationAgain,
+    /// It repeats the trial of an accepted finding without the earlier fault for which that is accepted.
+    Repeat,
+    /// It has no faults, and lasts until it has sent this many requests, or for this long if there are none.
+    Control(u64, Duration),
+}
+
+impl Purpose {
+    /// Whether the verdict depends on it, so that it is made even after the time limit.
+    pub(crate) fn is_follow_up(self) -> bool {
+        !matches!(self, Self::Search | Self::Strategy(_) | Self::Isolation)
+    }
+
+    pub(crate) fn is_isolation(self) -> bool {
+        matches!(self, Self::Isolation | Self::IsolationAgain)
+    }
 }
 
 /// A run in progress.
@@ -51,6 +69,8 @@ pub(crate) struct Run {
     pub(crate) purpose: Purpose,
     /// Its faults so far.
     pub(crate) faults: Vec<Fault>,
+    /// The numbers of those from which it has recovered, and that did not wait in vain.
+    pub(crate) survived: Vec<usize>,
     pub(crate) has_raised_rate: bool,
     /// How long the system took to start.
     pub(crate) start: Duration,
@@ -136,7 +156,8 @@ impl Planner {
     /// Plans a fresh copy of the system.
     pub(crate) fn next_run(&mut self) -> Result<Run, ScenarioError> {
         let Knowledge { base, settings, .. } = &self.known;
-        let (purpose, mut plan) = self.queue.pop_front().unwrap_or_else(|| {
+        let next = self.queue.iter().position(|(purpose, _)| purpose.is_follow_up()).unwrap_or(0);
+        let (purpose, mut plan) = self.queue.remove(next).unwrap_or_else(|| {
             let mut plan = Plan::new(base);
             if base.checks_history() {
                 plan.vary_load(settings, self.has_headroom, &mut self.rng);
@@ -150,7 +171,7 @@ impl Planner {
             }
             self.runs += 1;
         }
-        if self.isolates || purpose == Purpose::Isolation {
+        if self.isolates || purpose.is_isolation() {
             plan.changes.push(change("node.network", "isolated"));
         }
         if self.observes_calls(purpose) {
@@ -167,6 +188,7 @@ impl Planner {
             plan,
             purpose,
             faults: Vec::new(),
+            survived: Vec::new(),
             has_raised_rate,
             start: Duration::ZERO,
             account: (payer, 0.0),
@@ -229,8 +251,24 @@ impl Planner {
         for account in &mut self.accounts {
             account.strategy.hear(&News::Recovered(run.last_trial(), status), &self.known);
         }
+        let survived = status
+            .trial
+            .fault_numbers()
+            .enumerate()
+            .filter(|(place, _)| status.missed.get(*place) != Some(&true));
+        run.survived.extend(Vec::from_iter(
+            survived.map(|(_, number)| number).filter(|number| !run.survived.contains(number)),
+        ));
+        if let Purpose::Control(requests, length) = run.purpose {
+            let is_due = if requests > 0 {
+                status.operations < requests
+            } else {
+                status.elapsed_s < length.as_secs_f64()
+            };
+            return is_due.then(Vec::new);
+        }
         // A run that has started gets a trial, and a doubt gets its answer.
-        let is_needed = run.faults.is_empty() || matches!(run.purpose, Purpose::Retry(_));
+        let is_needed = run.faults.is_empty() || run.purpose.is_follow_up();
         if !is_needed && (left.is_zero() || status.operations >= MAX_RUN.1 || run.faults.len() >= MAX_RUN.2) {
             return None;
         }
@@ -254,6 +292,16 @@ impl Planner {
                 return (awaits_calls && !left.is_zero()).then(Vec::new);
             };
             run.plan.trials.extend(Fault::trials(&faults).map(<[Fault]>::to_vec));
+        }
+        // No fault may cure the system before the last rules have seen it, so a fresh copy goes on.
+        if status.has_last_rules
+            && run.purpose == Purpose::Search
+            && !run.faults.is_empty()
+            && run.plan.trials.front()?.iter().any(may_cure)
+        {
+            let trials = std::mem::take(&mut run.plan.trials);
+            self.queue.push_back((Purpose::Search, Plan { trials, ..run.plan.clone() }));
+            return None;
         }
         run.plan.trials.pop_front().inspect(|trial| run.faults.extend_from_slice(trial))
     }
@@ -354,7 +402,8 @@ impl Planner {
                     outcome.map_or(STRATEGIES[index].cost_s, |_| 2.0 * run.start.as_secs_f64());
                 outcome.inspect(|outcome| account.strategy.hear(&News::Ended(outcome), &self.known));
             }
-            Purpose::Search | Purpose::Retry(_) => {}
+            Purpose::IsolationAgain => return,
+            Purpose::Search | Purpose::Retry(_) | Purpose::Repeat | Purpose::Control(..) => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());
         self.known.leak.learn(

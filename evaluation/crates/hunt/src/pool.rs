@@ -102,6 +102,8 @@ pub(crate) struct Pool {
     pub(crate) known: RefCell<BTreeSet<String>>,
     /// Those of the violations after which the trials of a run go on.
     pub(crate) tolerated: RefCell<BTreeSet<String>>,
+    /// The same for those that are accepted after a type of fault.
+    pub(crate) tolerated_after: RefCell<Vec<String>>,
     /// Whether runs check their history between trials. With replicas that lag, only the final reads can tell.
     peeks: Cell<bool>,
     /// The warnings that were shown.
@@ -121,6 +123,7 @@ impl Pool {
             keep_data: args.keep_data,
             known: RefCell::default(),
             tolerated: RefCell::default(),
+            tolerated_after: RefCell::default(),
             peeks: Cell::new(true),
             notices: RefCell::default(),
             unusable: RefCell::default(),
@@ -212,6 +215,7 @@ impl Pool {
             .args(self.keep_data.then_some("--keep-data"));
         command.args(self.known.borrow().iter().map(|signature| format!("--known={signature}")));
         command.args(self.tolerated.borrow().iter().map(|signature| format!("--tolerated={signature}")));
+        command.args(self.tolerated_after.borrow().iter().map(|entry| format!("--tolerated-after={entry}")));
         command.args(has_raised_rate.then_some("--raised-rate")).args(chooser.is_some().then_some("--ask"));
         command.args(self.peeks.get().then_some("--peek"));
         let (near, far) = net::UnixStream::pair()?;

@@ -136,6 +136,7 @@ impl Replay {
         let mut progress = args.common.progress();
         let wanted = self.finding.as_ref().map(|finding| finding.signature.clone());
         pool.tolerated.replace(known.tolerated());
+        pool.tolerated_after.replace(known.tolerated_after());
         let began = Instant::now();
         let mut runs = Runs::default();
         let mut scenario = scenario.clone();

@@ -1,6 +1,6 @@
 //! The state of a search: what it has tried and found, and what follows from that. No I/O.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{
@@ -18,12 +18,12 @@ use crate::{
     faults::FaultArgs,
     findings::Findings,
     growth::Leak,
-    outcome::{Finding, Outcome},
+    outcome::{Finding, Hit, Outcome},
     plan::{Plan, peak_rate, warmup},
     planner::{Planner, Purpose, Run},
     strategy::Knowledge,
     summary::Summary,
-    trial,
+    trial::{self, Trigger},
 };
 
 /// A search in progress.
@@ -35,6 +35,8 @@ pub(crate) struct Search {
     inventory: Inventory,
     /// What they have shown since.
     members: Option<Members>,
+    /// The accepted findings whose trials were repeated alone.
+    repeated: BTreeSet<(String, BTreeSet<Trigger>)>,
     /// When the system first worked, s. Building and pulling images is no part of the time limit.
     pub(crate) ready_s: Option<f64>,
 }
@@ -58,8 +60,15 @@ impl Search {
             calls: CallPoints::default(),
             elections_s: Vec::new(),
         };
-        let mut search =
-            Self { planner: Planner::new(known), summary, faults, inventory, members: None, ready_s: None };
+        let mut search = Self {
+            planner: Planner::new(known),
+            summary,
+            faults,
+            inventory,
+            members: None,
+            repeated: BTreeSet::new(),
+            ready_s: None,
+        };
         search.choose_faults(!search.inventory.has_project())?;
         Ok(search)
     }
@@ -137,17 +146,48 @@ impl Search {
         Ok(trial)
     }
 
+    /// Counts the faults of a run that was ended before it was judged.
+    pub(crate) fn add_unjudged(&mut self, run: &Run) {
+        self.summary.call_points.update(&self.planner.known.calls, self.planner.known.settings.shard);
+        for (index, fault) in run.survived.iter().filter_map(|index| Some((*index, run.faults.get(*index)?)))
+        {
+            let members = fault.target.members().iter().map(ToString::to_string).collect();
+            self.summary.add_fault(
+                &Hit { index, kind: fault.kind.name().to_owned(), members },
+                &run.faults,
+                false,
+            );
+        }
+    }
+
+    /// Isolation can break a system in any way. But what does not recur with it is not its doing. Returns whether the run was
+    /// decided.
+    fn add_isolation(&mut self, run: &Run, outcome: &Outcome) -> bool {
+        let Self { planner, summary, .. } = self;
+        let wrong = outcome.findings.iter().chain(&outcome.doubts).filter(|one| !one.is_lateness);
+        let wrong = Vec::from_iter(wrong.filter(|one| summary.findings.reason(one, outcome, &[]).is_none()));
+        if run.purpose == Purpose::IsolationAgain {
+            wrong.iter().for_each(|one| summary.doubts.blame_isolation(&one.signature));
+            return true;
+        }
+        let why = outcome.findings.first().map(|one| &one.text).or(outcome.undecided.as_ref());
+        summary.not_tried.extend(why.map(|why| ("isolated nodes".to_owned(), why.clone())));
+        wrong.iter().for_each(|one| summary.doubts.add_of_isolation(one));
+        if !wrong.is_empty() {
+            planner.queue.push_front((Purpose::IsolationAgain, run.plan.clone()));
+        }
+        wrong.is_empty()
+    }
+
     /// Counts a run. Returns whether it was decided, and its new findings with their indexes.
     pub(crate) fn add(&mut self, run: &mut Run, outcome: &mut Outcome) -> (bool, Vec<(usize, Finding)>) {
         let left = self.left();
-        let Self { planner, summary, .. } = self;
+        let Self { planner, summary, repeated, .. } = self;
         // The run may have ended before a trial that it had been given.
         run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
         planner.learn(run, Some(outcome));
-        if run.purpose == Purpose::Isolation {
-            let why = outcome.findings.first().map(|one| &one.text).or(outcome.undecided.as_ref());
-            summary.not_tried.extend(why.map(|why| ("isolated nodes".to_owned(), why.clone())));
-            return (true, Vec::new());
+        if run.purpose.is_isolation() {
+            return (self.add_isolation(run, outcome), Vec::new());
         }
         summary.call_points.update(&planner.known.calls, planner.known.settings.shard);
         summary.findings.uncover(outcome, &run.faults);
@@ -160,10 +200,22 @@ impl Search {
         }
         for finding in &outcome.doubts {
             let retry = doubts::retry(finding, run, outcome, &planner.known);
-            let is_due = !matches!(run.purpose, Purpose::Retry(_))
+            let is_due = !run.purpose.is_follow_up()
+                && !finding.stays_in_doubt
                 && retry.scenario.load.length() <= left + run.plan.scenario.load.length();
             if let Some(index) = summary.doubts.add(finding).filter(|_| is_due) {
                 planner.queue.push_front((Purpose::Retry(index), retry));
+            }
+        }
+        for finding in &outcome.findings {
+            let Some(trial) = summary.findings.other_suspect(finding, outcome, &run.faults) else { continue };
+            if repeated.insert((finding.signature.clone(), Trigger::all(trial))) {
+                let plan = Plan {
+                    trials: [trial.to_vec()].into(),
+                    length: Some(Duration::ZERO),
+                    ..run.plan.clone()
+                };
+                planner.queue.push_front((Purpose::Repeat, plan));
             }
         }
         // If the hunt goes on, it has to know which call to keep away from.

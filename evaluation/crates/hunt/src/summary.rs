@@ -1,10 +1,16 @@
 //! What a hunt has tried and found, as JSON and in words.
 
-use std::{collections::BTreeMap, fmt, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+};
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
+use loadgen_judge::excuses;
 use loadgen_record::{
+    excused::Excused,
     properties::{Source, Status},
     quantity::counted,
 };
@@ -17,7 +23,7 @@ use crate::{
     doubts::{Doubts, Resolution},
     findings::{Findings, Reproduction, Smallest},
     growth::Suspicion,
-    outcome::Outcome,
+    outcome::{Hit, Outcome},
     properties::Totals,
 };
 
@@ -42,8 +48,13 @@ pub(crate) struct Summary {
     /// Why the search ended early.
     pub(crate) interrupted: Option<String>,
     operations: u64,
-    /// How many faults of each type took effect in decided runs.
+    /// How many faults of each type took effect.
     faults: BTreeMap<String, u64>,
+    /// The types that did so in a decided run. Only they count for a pass.
+    #[serde(skip)]
+    decided: BTreeSet<String>,
+    /// What faults were expected to cause.
+    excused: Vec<Excused>,
     /// What was not tried, and why.
     pub(crate) not_tried: BTreeMap<String, String>,
     /// That of the first finding.
@@ -87,18 +98,23 @@ impl Summary {
         // An accepted crash may have kept the checker from seeing another failure.
         let fails =
             outcome.findings.iter().any(|finding| self.findings.reason(finding, outcome, faults).is_none());
-        if let Some(why) = outcome.undecided.as_ref().filter(|_| !fails) {
-            self.add_undecided(why.clone());
-            return false;
+        let undecided = outcome.undecided.as_ref().filter(|_| !fails);
+        match undecided {
+            Some(why) => self.add_undecided(why.clone()),
+            None => self.runs += 1,
         }
-        self.runs += 1;
-        for hit in &outcome.effective {
-            *self.faults.entry(hit.kind.clone()).or_default() += 1;
-            self.not_tried.remove(&hit.kind);
-            self.coverage.add(hit);
-            faults.get(hit.index).inspect(|fault| self.call_points.add(fault));
-        }
-        true
+        outcome.effective.iter().for_each(|hit| self.add_fault(hit, faults, undecided.is_none()));
+        outcome.excused.iter().for_each(|one| one.clone().add_to(&mut self.excused));
+        undecided.is_none()
+    }
+
+    /// Counts one of the faults of a run.
+    pub(crate) fn add_fault(&mut self, hit: &Hit, faults: &[Fault], is_decided: bool) {
+        *self.faults.entry(hit.kind.clone()).or_default() += 1;
+        self.decided.extend(is_decided.then(|| hit.kind.clone()));
+        self.not_tried.remove(&hit.kind);
+        self.coverage.add(hit, is_decided);
+        faults.get(hit.index).inspect(|fault| self.call_points.add(fault));
     }
 
     pub(crate) fn add_undecided(&mut self, why: String) {
@@ -117,7 +133,8 @@ impl Summary {
                 Some(format!("{} in {}", counted(count, "finding"), counted(self.runs, "run"))),
             );
         }
-        let others = self.faults.keys().filter(|name| !self.coverage.kinds().contains(name.as_str())).count();
+        let others =
+            self.decided.iter().filter(|name| !self.coverage.kinds().contains(name.as_str())).count();
         let gap = self.coverage.gap(others).map(|(what, factor)| {
             format!("{what}; raise --time-limit to about {}m", (self.seconds * factor / 60.0).ceil())
         });
@@ -131,22 +148,42 @@ impl Summary {
             _ if self.has_dropped_checks && self.properties.examined_by().next().is_none() => {
                 Some(ONLY_LIMITS.to_owned())
             }
-            _ if self.faults.is_empty() => Some("no fault took effect in a decided run".to_owned()),
+            _ if self.decided.is_empty() => Some("no fault took effect in a decided run".to_owned()),
             runs if 2 * self.undecided > runs => {
                 Some(format!("{} of {runs} runs were undecided", self.undecided))
             }
             _ => gap.or(untested).or_else(|| self.growth.as_ref()?.doubt()),
         };
-        (if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass }, doubt)
+        (Verdict::of(false, doubt.is_some()), doubt)
     }
 
-    /// What a pass means.
+    /// What a pass means, and what it covers.
     pub(crate) fn success(&self) -> String {
-        match self.findings.all.len() as u64 {
-            0 if !self.doubts.0.is_empty() => "nothing was found that occurred again".to_owned(),
+        let result = match self.findings.all.len() as u64 {
+            0 if self.doubts.0.iter().any(|one| one.resolution == Resolution::Cleared) => {
+                "nothing was found that occurred again".to_owned()
+            }
             0 => "nothing was found".to_owned(),
             count => format!("nothing was found but {}", counted(count, "accepted finding")),
+        };
+        let mut parts = vec![format!("{result}, with {}", counted(self.faults.values().sum(), "fault"))];
+        if let (broken, all @ 1..) = self.call_points.counts() {
+            parts.push(format!("{broken} of {all} call points broken"));
         }
+        parts.extend(match &self.coverage.never_killed()[..] {
+            [] => None,
+            names @ ([_] | [_, _]) => Some(format!("{} never killed", names.join(" and "))),
+            names => Some(format!("{} members never killed", names.len())),
+        });
+        parts.push(format!(
+            "data {}",
+            if self.checks_history || self.has_data_rule() { "checked" } else { "not checked" }
+        ));
+        parts.join("; ")
+    }
+
+    fn has_data_rule(&self) -> bool {
+        self.properties.examined_by().any(|source| source != Source::Log)
     }
 
     pub(crate) fn totals(&self) -> String {
@@ -163,6 +200,10 @@ impl Summary {
                 Resolution::Cleared => {
                     rows.push(("cleared", format!("{}. It did not occur again", doubt.text)));
                 }
+                Resolution::Expected if doubt.is_of_isolation => {}
+                Resolution::Expected => {
+                    rows.push(("excused", format!("{}. It becomes as slow without a fault", doubt.text)));
+                }
                 Resolution::Confirmed => {}
             }
         }
@@ -176,8 +217,8 @@ impl Summary {
             rows.push(("aged", format!("up to {} in one run", counted(self.aged_operations, "operation"))));
         }
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
-        let has_rule = self.properties.examined_by().any(|source| source != Source::Log);
-        let data = match (self.checks_history, has_rule) {
+        rows.extend(self.excused.iter().map(|one| ("excused", excuses::describe(one))));
+        let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",
             (false, false) => "not checked beyond single answers; add a [check] to find lost or wrong data",

@@ -94,6 +94,7 @@ pub(crate) fn render(
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
         @if traffic::is_unchecked(Some(run), assessment) { p { "Note: the responses were not checked." } }
+        @for text in words::excused(run) { p { "Excused: " (text) "." } }
         @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
         @if let Some(cause) = cause { (finding::cause(cause)) }
         @if has_requests { (overview::table(assessment)) }

@@ -122,6 +122,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
     }
     out.extend(words::unstalled_note(assessment).map(|note| format!("{note}\n\n")));
     list(&mut out, &crate::traffic::flows(run, assessment), loadgen_record::file::FLOWS);
+    out.extend(words::excused(run).iter().map(|text| format!("Excused: {}.\n\n", plain(text))));
     for warning in crate::traffic::warnings(run) {
         out.push_str(&format!("Warning: {}.\n\n", plain(&warning)));
     }

@@ -12,6 +12,7 @@ use evaluation_analysis::{
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
+use loadgen_judge::excuses;
 use loadgen_record::properties::{Modality, Property, Source, Status};
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::statuses::StatusCount;
@@ -90,6 +91,11 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
 /// By which rules a run of an earlier release is judged, and what they do not check; `None` for other runs.
 pub fn earlier_rules(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
     evaluation_analysis::released::note(run, &assessment.failovers, &assessment.checks)
+}
+
+/// What an excuse has kept from failing a run. The doubts are among its reasons instead.
+pub(crate) fn excused(run: &RunDirectory) -> Vec<String> {
+    run.excused.iter().filter(|row| !excuses::is_doubt(row)).map(excuses::describe).collect()
 }
 
 /// What happened in a run, with any caveat about its latencies.

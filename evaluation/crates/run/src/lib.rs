@@ -47,6 +47,7 @@ use loadgen_record::{
     Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
     calls::RecordedCalls,
     evidence::Evidence,
+    excused::Excused,
     file,
     interruption::Interruption,
     legacy,
@@ -59,7 +60,7 @@ use loadgen_record::{
     tasks::{self, TaskCount},
     traffic::{self, Traffic},
     transitions::{self, Transition},
-    trials::TrialRecord,
+    trials::{TrialRecord, Unsteady},
     untrusted,
 };
 use loadgen_scenario::Scenario;
@@ -164,6 +165,10 @@ pub struct RunDirectory {
     pub problems: Vec<NodeProblem>,
     /// The start and the trials, if faults have waited for the steady state.
     pub trials: Vec<TrialRecord>,
+    /// What did not work after the last of them.
+    pub unsteady: Vec<Unsteady>,
+    /// The exits and errors for which there was an excuse.
+    pub excused: Vec<Excused>,
     /// Why members exited, as far as their logs say.
     pub exits: BTreeMap<u64, exits::Exit>,
     /// What `run.json` has of [`Self::interruptions`].
@@ -316,6 +321,8 @@ impl RunDirectory {
             tasks: tasks::read(path)?,
             problems,
             trials: TrialRecord::read(path)?,
+            unsteady: Unsteady::read(path)?,
+            excused: Excused::read(path)?,
             recorded_interruptions,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
@@ -350,6 +357,8 @@ impl RunDirectory {
             has_earlier_rules: false,
             problems: Vec::new(),
             trials: Vec::new(),
+            unsteady: Vec::new(),
+            excused: Vec::new(),
             exits: BTreeMap::new(),
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),

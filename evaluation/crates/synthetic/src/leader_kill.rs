@@ -291,5 +291,6 @@ fn pass() -> Pass {
         implied: Implied::ALL.to_vec(),
         history: HistoryCheck::ALL.to_vec(),
         limits: limits.map(|text| Limit::parse(text, 1, Default::default()).expect("it is valid")).into(),
+        ..Pass::default()
     }
 }

@@ -1,5 +1,6 @@
 """A service with a queue of jobs. With a defect, a part of it no longer works after a restart, or never does."""
 
+import itertools
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -9,6 +10,7 @@ host, port, data, queue, defect = sys.argv[1:]
 marker = Path(data, "started")
 is_restart = marker.exists()
 marker.touch()
+orders = itertools.count(1)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -17,10 +19,12 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         # When the queue will be empty. Under load, it never is.
-        empty_at = time.time() + (1e6 if is_restart and defect == "worker" else 1)
+        empty_at = time.time() + (1e6 if is_restart and "worker" in defect else 1)
         with open(queue, "a") as jobs:
             print(empty_at, file=jobs)
-        self.answer(503 if defect == "always" or (is_restart and defect == "order") else 201)
+        number = next(orders)
+        is_broken = is_restart and ("order" in defect or (defect == "fifth" and number % 5 == 0))
+        self.answer(503 if is_broken or defect == "always" or (defect == "quota" and number > 70) else 201)
 
     def answer(self, status):
         self.send_response_only(status)

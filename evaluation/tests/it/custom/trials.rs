@@ -63,3 +63,28 @@ fn a_health_check_hides_no_request_that_stops_working_or_never_works() {
         assert!(code == expected && text.contains(words), "{code}: {text}");
     }
 }
+
+#[test]
+fn a_check_is_run_although_a_request_fails() {
+    let Some(project) = project() else { return };
+    let run = project.run(&["--set=vars.defect=order,worker", IMPATIENT]);
+    assert_eq!(
+        run.exits(1).values("findings.signature"),
+        ["not_recovered/steady/order", "wrong_answer/check/drains"]
+    );
+}
+
+#[test]
+#[ignore = "slow: two hunts with their controls"]
+fn a_hunt_blames_a_fault_for_some_errors_but_not_for_a_quota() {
+    let Some(project) = project() else { return };
+    for (defect, expected, words) in
+        [("fifth", 1, "not_recovered/steady/order"), ("quota", 3, "the load alone causes that")]
+    {
+        let defect = format!("--set=vars.defect={defect}");
+        let fault = if expected == 1 { "--only=kill" } else { "--only=pause" };
+        let options = [fault, "--time-limit=1s", "--shrink-limit=0s", IMPATIENT, &defect];
+        let (code, text) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
+        assert!(code == expected && text.contains(words), "{code}: {text}");
+    }
+}

@@ -10,7 +10,7 @@ use std::{
 use loadgen_cluster::sdk::{self, MAX_DETAIL};
 use loadgen_scenario::custom::Secrets;
 use parking_lot::Mutex;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// How many wrong answers to one operation a client reports.
 const MAX_REPORTED: u64 = 10_000;
@@ -27,19 +27,37 @@ pub(super) struct Violations {
     secrets: Secrets,
     /// By operation.
     counts: Mutex<HashMap<&'static str, u64>>,
+    /// The lowest latency of the polls of each request, s.
+    fastest_s: Mutex<HashMap<&'static str, f64>>,
 }
 
 impl Violations {
     pub(super) fn new(nodes: &Path, node: usize, secrets: Secrets) -> Self {
-        Self { node, folder: folder_of(nodes, node), secrets, counts: Mutex::default() }
+        Self {
+            node,
+            folder: folder_of(nodes, node),
+            secrets,
+            counts: Mutex::default(),
+            fastest_s: Mutex::default(),
+        }
+    }
+
+    /// Takes note of a poll that was answered. Returns the lowest latency so far, s.
+    pub(super) fn note_poll(&self, f: &'static str, latency_s: f64) -> f64 {
+        *self.fastest_s.lock().entry(f).and_modify(|least| *least = least.min(latency_s)).or_insert(latency_s)
     }
 
     pub(super) fn report(&self, f: &'static str, message: &str) -> io::Result<()> {
+        self.report_with(f, message, &Value::Null)
+    }
+
+    /// For a missed deadline, `polls` says how the last polls were answered.
+    pub(super) fn report_with(&self, f: &'static str, message: &str, polls: &Value) -> io::Result<()> {
         if *self.counts.lock().entry(f).and_modify(|count| *count += 1).or_insert(1) > MAX_REPORTED {
             return Ok(());
         }
         let message: String = self.secrets.redact(message).chars().take(MAX_DETAIL).collect();
-        let line = json!({ (sdk::VIOLATION): { "operation": f, "node": self.node + 1, "message": message } });
+        let line = json!({ (sdk::VIOLATION): { "operation": f, "node": self.node + 1, "message": message, "polls": polls } });
         fs::create_dir_all(&self.folder)?;
         let mut file =
             File::options().create(true).append(true).open(self.folder.join("sdk-answers.jsonl"))?;

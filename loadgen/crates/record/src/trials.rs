@@ -1,4 +1,4 @@
-//! `trials.csv`: whether the system worked at the start, and after each trial.
+//! `trials.csv` and `unsteady.csv`: whether the system worked at the start and after each trial, and what did not.
 
 use std::{ops::Range, path::Path};
 
@@ -10,6 +10,7 @@ use crate::{
 };
 
 const FILE: &str = "trials.csv";
+const UNSTEADY: &str = "unsteady.csv";
 
 /// How the wait for the steady state has ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +27,8 @@ pub enum State {
     Unanswered,
     /// A request only succeeded while the load was paused.
     Overloaded,
+    /// A request stayed much slower than at the start.
+    Slow,
     /// A rule of the user's was violated.
     Violated,
     /// A member or a fault has failed, or the run was stopped.
@@ -47,9 +50,9 @@ pub struct TrialRecord {
     pub healed_s: f64,
     /// When the system worked again, or the wait was given up.
     pub ended_s: f64,
-    /// `steady`, or else `not_ready`, `failing`, `unanswered`, `overloaded`, `violated`, `interrupted` or `unknown`.
+    /// `steady`, or else `not_ready`, `failing`, `unanswered`, `overloaded`, `slow`, `violated`, `interrupted` or `unknown`.
     pub state: State,
-    /// The request, command or check that did not work.
+    /// The first request, command or check that did not work. `unsteady.csv` has all of them.
     pub subject: String,
     /// The ID of the node at which it did not, if nodes are judged one by one.
     pub node: Option<u64>,
@@ -91,5 +94,56 @@ impl TrialRecord {
     /// If the file cannot be written.
     pub fn write(run: &Path, trials: &[Self]) -> Result<(), RecordError> {
         rows::write_optional(&run.join(FILE), trials)
+    }
+}
+
+/// Something that did not work after the last trial.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Unsteady {
+    /// In which way, as in `trials.csv`.
+    pub state: State,
+    /// The request, command or check.
+    pub subject: String,
+    /// The ID of the node at which it did not, if nodes are judged one by one.
+    pub node: Option<u64>,
+    /// What was observed.
+    pub detail: String,
+    /// How many answers to the request were compared with its baseline.
+    pub requests: u64,
+    /// How many of those were errors or timeouts.
+    pub failed: u64,
+}
+
+impl Row for Unsteady {
+    const MAX_ROWS: usize = 1000;
+    const MAX_BYTES: u64 = 40 << 20;
+
+    fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
+        bounds.most("failed", self.failed, self.requests)?;
+        bounds.text("subject", &self.subject, 16 << 10)?;
+        bounds.text("detail", &self.detail, 16 << 10)
+    }
+}
+
+impl Unsteady {
+    /// One without a node and without counts.
+    pub fn new(state: State, subject: &str, detail: &str) -> Self {
+        Self { state, subject: subject.to_owned(), detail: detail.to_owned(), ..Self::default() }
+    }
+
+    /// Reads those of a run directory.
+    ///
+    /// # Errors
+    /// If the file exists, but cannot be read or is malformed.
+    pub fn read(run: &Path) -> Result<Vec<Self>, RecordError> {
+        rows::read_optional(&run.join(UNSTEADY))
+    }
+
+    /// Writes them into a run directory, if there are any.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(run: &Path, all: &[Self]) -> Result<(), RecordError> {
+        rows::write_optional(&run.join(UNSTEADY), all)
     }
 }

@@ -11,7 +11,7 @@ use loadgen_record::{
     calls::RecordedCalls,
     evidence::EvidenceRow,
     interruption::{Cause, Interruption},
-    trials::TrialRecord,
+    trials::{TrialRecord, Unsteady},
 };
 use loadgen_scenario::{Scenario, fault::Duplicate};
 use tokio::{
@@ -38,6 +38,8 @@ pub(crate) struct Ended {
     pub(crate) scenario: Scenario,
     /// Empty unless faults have waited for the steady state.
     pub(crate) trials: Vec<TrialRecord>,
+    /// What did not work after the last of them.
+    pub(crate) unsteady: Vec<Unsteady>,
     /// When faults were injected and healed.
     pub(crate) events: Vec<Event>,
     /// What the faults did.
@@ -64,6 +66,8 @@ pub(crate) struct Loading<'a> {
     /// When the load begins, on both clocks.
     pub(crate) start: Instant,
     pub(crate) started: SystemTime,
+    /// How long the system took to serve after its nodes were ready.
+    pub(crate) set_up: Duration,
 }
 
 /// Lets the generators load the cluster while faults are injected, until both are over.
@@ -73,7 +77,8 @@ pub(crate) async fn load(
     pool: Pool,
     stop: &watch::Receiver<bool>,
 ) -> Ended {
-    let Loading { options, folder, observer, journal, supervisor, rules, watching, start, started } = loading;
+    let Loading { options, folder, observer, journal, supervisor, rules, watching, start, started, set_up } =
+        loading;
     let scenario = &options.scenario;
     let (ending, halted) = watch::channel(false);
     let (halt, stop) = (halt(stop.clone(), watching.broken(), &ending), halted);
@@ -93,7 +98,12 @@ pub(crate) async fn load(
     let calls =
         targets.as_ref().and_then(|targets| Calls::new(&targets.nodes, scenario, started)).map(Arc::new);
     let faults = async {
-        let scheduled = |injected| Course { scenario: scenario.clone(), trials: Vec::new(), injected };
+        let scheduled = |injected| Course {
+            scenario: scenario.clone(),
+            trials: Vec::new(),
+            unsteady: Vec::new(),
+            injected,
+        };
         let Some(targets) = targets else {
             drop(told);
             return scheduled(Injected::default());
@@ -115,9 +125,19 @@ pub(crate) async fn load(
             Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent, has_deadlines });
         injector.calls.clone_from(&calls);
         if options.has_trials() {
-            let steady = Steady { tally, controls, rules, supervisor, has_deadlines, period: 0.into() };
-            let course =
-                Box::pin(Trials { options, folder, cluster, injector, evidence, steady, start }.run()).await;
+            let steady = Steady {
+                load: &scenario.load,
+                tally,
+                controls,
+                rules,
+                supervisor,
+                has_deadlines,
+                period: 0.into(),
+            };
+            let course = Box::pin(
+                Trials { options, folder, cluster, injector, evidence, steady, start, set_up }.run(),
+            )
+            .await;
             ending.send_replace(true);
             return course;
         }
@@ -174,11 +194,12 @@ pub(crate) async fn load(
         never = halt => never,
     };
     let generators = wrong.into_iter().map(|failure| Interruption::new(Cause::GeneratorFailed, failure));
-    let Course { scenario, trials, injected: Injected { events, failures } } = course;
+    let Course { scenario, trials, unsteady, injected: Injected { events, failures } } = course;
     let unobserved = observed.err().map(|error| Interruption::new(Cause::FaultFailed, error));
     Ended {
         scenario,
         trials,
+        unsteady,
         events,
         evidence: recorder.take(),
         calls: calls.map(|calls| calls.recorded()).unwrap_or_default(),

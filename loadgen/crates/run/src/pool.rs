@@ -121,6 +121,12 @@ impl Tally {
         all
     }
 
+    /// Takes the report of a generator that a test plays.
+    #[cfg(test)]
+    pub(crate) fn report(&self, observed: Observed) {
+        self.observed.lock().insert(0, observed);
+    }
+
     /// How many requests were sent twice.
     pub(crate) fn duplicates(&self) -> u64 {
         self.observed.lock().values().map(|one| one.duplicates).sum()

@@ -1,34 +1,12 @@
-//! What the waits for a recovery share: their time limit, and how they fail.
+//! What the waits for a recovery share: their time limit.
 
 use std::{fs, time::Duration};
 
-use loadgen_record::{limit::CONTENDED_PERCENT, trials::State};
+use loadgen_record::limit::CONTENDED_PERCENT;
 use tokio::time::Instant;
 
 /// The pause between two looks at the system.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// What keeps a system from its steady state.
-#[derive(Debug, PartialEq)]
-pub(crate) struct Unsteady {
-    pub(crate) state: State,
-    /// The request, command or check.
-    pub(crate) subject: String,
-    pub(crate) node: Option<u64>,
-    pub(crate) detail: String,
-}
-
-impl Unsteady {
-    pub(crate) fn new(state: State, subject: &str, detail: &str) -> Self {
-        Self { state, subject: subject.to_owned(), node: None, detail: detail.to_owned() }
-    }
-}
-
-impl From<State> for Unsteady {
-    fn from(state: State) -> Self {
-        Self::new(state, "", "")
-    }
-}
 
 /// A time limit that doubles if the machine was overloaded meanwhile.
 pub(crate) struct Deadline {

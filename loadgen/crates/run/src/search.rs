@@ -37,6 +37,11 @@ pub struct Status {
     pub trial: TrialRecord,
     /// How many operations have ended.
     pub operations: u64,
+
+    /// How long the load has lasted, s.
+    pub elapsed_s: f64,
+    /// Whether there is a rule that only the end of the run can evaluate, such as an `eventually_` command.
+    pub has_last_rules: bool,
     /// What faults can hit now.
     pub members: Members,
     /// The file operations since the start.

@@ -184,4 +184,8 @@ pub struct Pass {
     pub limits: Vec<Limit>,
     /// The conditions that apply by default.
     pub implied: Vec<Implied>,
+    /// By how much the error rate of a request may rise for good, as a share of its requests.
+    pub error_tolerance: Option<f64>,
+    /// How many times slower a request may become for good.
+    pub latency_tolerance: Option<f64>,
 }

@@ -93,6 +93,27 @@ fn the_general_crates_of_the_platform_do_not_know_the_photo_system() {
     }
 }
 
+/// The Rust files in a folder, with their texts.
+fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let files = paths.flat_map(|path| match path.is_dir() {
+        true => sources(&path),
+        false => Vec::from_iter(fs::read_to_string(&path).ok().map(|text| (path, text))),
+    });
+    files.filter(|(path, _)| path.extension().is_some_and(|extension| extension == "rs")).collect()
+}
+
+#[test]
+fn the_judge_does_no_io() {
+    let (folder, dependencies) = &crates()["loadgen-judge"];
+    assert_eq!(dependencies, &["loadgen-cluster", "loadgen-record", "loadgen-scenario", "serde"]);
+    for (path, text) in sources(&folder.join("src")) {
+        let found =
+            ["fs::", "::read(", "::write(", "Instant", "SystemTime", "env::"].map(|word| text.contains(word));
+        assert_eq!(found, [false; 6], "{}", path.display());
+    }
+}
+
 /// The crates that Cargo builds for a selection of packages, each with its features.
 fn built_for(selection: &str, edges: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))

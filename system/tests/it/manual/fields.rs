@@ -53,6 +53,8 @@ pub fn run_fields(root: &Path) -> String {
         ("calls.csv", "CallRecord"),
         ("problems.csv", "NodeProblem"),
         ("trials.csv", "TrialRecord"),
+        ("unsteady.csv", "Unsteady"),
+        ("excused.csv", "Excused"),
         ("properties.csv", "Property"),
         ("commands.csv", "Execution"),
         ("nodes.csv", "NodeSample"),

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use evaluation_check::{CheckReport, CheckResult, Located, diagnosed};
 use evaluation_run::RunDirectory;
+use loadgen_judge::{HEADLINE_WIDTH, rules::kind_of_violation};
 use loadgen_record::{
     Readback, process_name,
     quantity::{counted, thousands},
 };
 use loadgen_scenario::HistoryCheck;
 
-use super::{Finding, Kind, Member, Rule, Variant, finding::HEADLINE_WIDTH};
+use super::{Finding, Kind, Rule, Variant, member};
 use crate::{
     anomalies::{Episode, episodes, node_label},
     failover::Failover,
@@ -31,7 +32,7 @@ pub fn violations(run: &RunDirectory, failovers: &[Failover], checks: &[CheckRep
             Vec::new()
         };
         if found.is_empty() {
-            let kind = if check == HistoryCheck::Converged { Kind::Diverged } else { Kind::WrongAnswer };
+            let kind = kind_of_violation(check);
             let text = report.symptom().to_owned();
             let first = examples.first().and_then(|example| example.lines().next()).unwrap_or(&text);
             let title = Some(format!("{} of {}: {first}", counted(*violations, "violation"), check.name()));
@@ -91,7 +92,7 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
         format!("a client saw the first at {at_s:.1} s")
     } else if has_culprit || others.is_empty() {
         let ids = run.node_ids().into_iter().filter(|id| nodes.contains(&*process_name(*id)));
-        finding.members = ids.map(|id| Member::of(run, id)).collect();
+        finding.members = ids.map(|id| member(run, id)).collect();
         let then = if others.is_empty() { "" } else { ", then " };
         // Either this answer is wrong, or the acknowledgement was.
         let what = if first.is_loss() { "lacked a write" } else { "answered wrongly" };

@@ -11,15 +11,12 @@ use crate::{
 
 pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &LimitReport) -> Option<Finding> {
     let LimitReport { text, implied, shown, .. } = report;
-    let broken = format!("limit {text:?} is not met");
-    let (kind, what) = match implied {
-        _ if report.holds => return None,
-        Some(Implied::WholeHistory) => (Kind::HistoryMissing, "the history is incomplete".to_owned()),
-        Some(Implied::InTime) => (Kind::GeneratorLate, "the load generator fell behind".to_owned()),
-        _ if report.undecided => (Kind::Undecided, format!("limit {text:?} could not be decided")),
-        Some(Implied::EveryStage | Implied::HalfAnswered) => (Kind::Unavailable, broken),
-        Some(Implied::Recovered) => (Kind::NotRecovered, broken),
-        None => (Kind::Limit, broken),
+    let kind = loadgen_judge::rules::kind_of_limit(report)?;
+    let what = match kind {
+        Kind::HistoryMissing => "the history is incomplete".to_owned(),
+        Kind::GeneratorLate => "the load generator fell behind".to_owned(),
+        Kind::Undecided => format!("limit {text:?} could not be decided"),
+        _ => format!("limit {text:?} is not met"),
     };
     let rule = Rule::Limit { text: text.clone(), implied: *implied };
     let mut finding =

@@ -1,50 +1,30 @@
-//! Finds every reason why a run does not pass. A pass requires, of Veil and of any other system:
-//!
-//! 1. Every answer is right, and every rule of the user's holds.
-//! 2. Every node is back after the last heal, and none has crashed.
-//! 3. There is no outage without a fault.
-//! 4. Nothing leaks.
-//! 5. Every limit is met.
-//! 6. The run has carried out its scenario, and has seen enough to decide all that.
+//! Collects what a run directory shows for the [judge](loadgen_judge), and puts what takes an analysis into words.
 
 pub mod checks;
-mod consequence;
-pub mod doubt;
-mod finding;
 mod limits;
-mod members;
 mod outage;
-mod plan;
-pub mod properties;
-mod trials;
 
 use evaluation_check::CheckReport;
-use evaluation_run::RunDirectory;
-use loadgen_scenario::Implied;
+use evaluation_run::{
+    RunDirectory,
+    message::{Message, Severity},
+};
+pub(crate) use loadgen_judge::Edition;
+pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant};
+use loadgen_judge::{InjectedFault, LastWords, Observations, rules, steady::BEFORE_TRIAL_S};
+use loadgen_record::{
+    Manifest,
+    problems::{NodeProblem, Symptom},
+    properties::Property,
+    trials::State,
+};
+use loadgen_scenario::{Implied, OutcomeKind};
 
-pub use self::finding::{Doubt, Finding, Kind, Member, Rule, Variant};
-use crate::{failover::Failover, limit::LimitReport};
-
-/// The rules that apply. A run keeps those of the release that recorded it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Edition {
-    /// Checks and limits.
-    Checks,
-    /// Nodes must also start again.
-    Restarts,
-    /// All of them.
-    Current,
-}
-
-impl Edition {
-    pub(crate) fn of(run: &RunDirectory) -> Self {
-        match run.release() {
-            Some(_) => Self::Checks,
-            None if run.has_earlier_rules => Self::Restarts,
-            None => Self::Current,
-        }
-    }
-}
+use crate::{
+    failover::{Failover, words::fault_name},
+    growth, lasting,
+    limit::LimitReport,
+};
 
 /// All findings of a run, the most serious first.
 pub fn find(
@@ -53,7 +33,12 @@ pub fn find(
     checks: &[CheckReport],
     limits: &[LimitReport],
 ) -> Vec<Finding> {
-    find_by(Edition::of(run), run, failovers, checks, limits)
+    let edition = match run.release() {
+        Some(_) => Edition::Checks,
+        None if run.has_earlier_rules => Edition::Restarts,
+        None => Edition::Current,
+    };
+    find_by(edition, run, failovers, checks, limits)
 }
 
 /// The same by these rules.
@@ -64,48 +49,113 @@ pub(crate) fn find_by(
     checks: &[CheckReport],
     limits: &[LimitReport],
 ) -> Vec<Finding> {
-    let mut findings = checks::violations(run, failovers, checks);
-    if edition >= Edition::Restarts {
-        findings.extend(members::not_started(run));
-    }
+    let mut measured = checks::violations(run, failovers, checks);
+    measured.extend(checks::undecided(run, checks));
+    measured.extend(limits.iter().filter_map(|limit| limits::not_met(run, failovers, limit)));
     if edition >= Edition::Current {
-        findings.extend(members::not_back(run));
         // A scenario that overloads or breaks the system on purpose turns this off.
         if run.scenario.pass.implied.contains(&Implied::Recovered) {
-            findings.extend(outage::longest(run, failovers));
+            measured.extend(outage::longest(run, failovers));
         }
-        findings.extend(trials::unsteady(run, failovers));
-        findings.extend(members::leaks(run));
-        findings.extend(properties::find(run, failovers));
+        measured.extend(leaks(run));
+        limits::name_the_error(run, &mut measured);
     }
-    findings.extend(checks::undecided(run, checks));
-    findings.extend(limits.iter().filter_map(|limit| limits::not_met(run, failovers, limit)));
-    if edition >= Edition::Current {
-        limits::name_the_error(run, &mut findings);
-        findings.sort_by_key(|finding| finding.kind);
-        for finding in &mut findings {
-            finding.doubt = doubt::of(run, failovers, finding);
-        }
-    }
-    for finding in &mut findings {
-        members::add_cause(run, failovers, finding);
-        trials::attribute(run, finding);
-    }
-    // A crash explains why the run is not complete.
-    if !findings.iter().any(|finding| finding.kind == Kind::Crash && finding.is_failure()) {
-        findings.extend(plan::incomplete(run));
-    }
-    findings.extend(
-        plan::ineffective_faults(run).chain(plan::no_requests(run)).chain(plan::not_injected(run, failovers)),
-    );
-    // Failures keep their order. A doubtful one ranks with what could not be decided.
-    findings.sort_by_key(|finding| match finding.doubt {
-        _ if finding.is_failure() => None,
-        Some(_) => Some(Kind::Undecided),
-        None => Some(finding.kind),
+    let faults = failovers.iter().map(|fault| InjectedFault {
+        index: fault.index,
+        asked_s: fault.asked_s,
+        name: fault_name(fault),
     });
-    findings
+    let last_words = run.exits.iter().map(|(id, exit)| {
+        (*id, LastWords { text: exit.cause.text.clone(), gist: exit.cause.gist.clone(), at_s: exit.at_s })
+    });
+    rules::find(&Observations {
+        edition,
+        scenario: &run.scenario,
+        is_complete: run.manifest.complete,
+        interrupted: run.manifest.interrupted.as_deref(),
+        interruptions: run.interruptions(),
+        end_s: run.end_s(),
+        has_requests: !run.rows().is_empty(),
+        events: &run.events,
+        faults: faults.collect(),
+        evidence: &run.evidence,
+        problems: problems(run),
+        last_words: last_words.collect(),
+        trials: &run.trials,
+        unsteady: [run.unsteady.clone(), lasting::beyond_set_tolerances(run)].concat(),
+        prompt_before: prompt_before(run),
+        properties: &run.properties.all,
+        panic_in,
+        excused: &run.excused,
+        machine: &run.machine,
+        measured,
+    })
+}
+
+/// The signature that a violation of this property has.
+pub fn signature_of(property: &Property) -> Option<String> {
+    rules::properties::signature(property, panic_in)
+}
+
+fn panic_in(excerpt: &str) -> Option<String> {
+    let (at, message) = Message::worst(&Vec::from_iter(excerpt.lines().take(2)))?;
+    (at == 0 && message.severity >= Severity::Fatal).then_some(message.gist)
+}
+
+fn member(run: &RunDirectory, id: u64) -> Member {
+    Member { id, name: run.member_name(id) }
+}
+
+/// Those that were recorded, and the nodes that could not be read back.
+fn problems(run: &RunDirectory) -> Vec<NodeProblem> {
+    // Somebody else may have stopped a node of an existing cluster.
+    let is_own = run.manifest.driver != Manifest::EXISTING;
+    let readback = run.readback.iter().filter(|readback| is_own && !readback.needs_operator());
+    let silent = readback.flat_map(|readback| &readback.silent);
+    let silent = silent.map(|(node, why)| NodeProblem {
+        node: Some(*node),
+        symptom: Symptom::NotServing,
+        detail: why.clone(),
+    });
+    run.problems.iter().cloned().chain(silent).collect()
+}
+
+/// The requests that were answered well within their timeout just before a last trial after which requests timed out.
+fn prompt_before(run: &RunDirectory) -> Vec<String> {
+    let has_timeouts =
+        |state| state == State::Unanswered || run.unsteady.iter().any(|one| one.state == State::Unanswered);
+    let Some(last) = run.trials.last().filter(|last| has_timeouts(last.state)) else { return Vec::new() };
+    // Pressure has a ceiling, so only stalls show that the machine has become busier still.
+    if run.stalls().overlap_s(last.healed_s, last.ended_s) > 0.1 * (last.ended_s - last.healed_s) {
+        return Vec::new();
+    }
+    let before = run.rows().due_between(last.began_s - BEFORE_TRIAL_S, last.began_s);
+    let prompt_ns = Some(run.scenario.load.timeout.as_nanos() as u64 / 10);
+    let is_prompt = |kind: &_| {
+        before
+            .iter()
+            .filter(|one| one.kind == *kind && one.outcome == OutcomeKind::Ok && one.latency_ns() < prompt_ns)
+            .count()
+            > 1
+    };
+    run.totals()
+        .kinds
+        .into_iter()
+        .filter(is_prompt)
+        .map(|kind| run.scenario.operation_name(kind).to_owned())
+        .collect()
+}
+
+fn leaks(run: &RunDirectory) -> impl Iterator<Item = Finding> {
+    growth::leaks(run).into_iter().map(|growth| Finding {
+        members: vec![member(run, growth.node)],
+        span_s: Some(growth.span_s()),
+        evidence: vec![growth.to_string()],
+        ..Finding::new(Kind::Leak, Rule::NoLeak, format!("file descriptors leak: {growth}"))
+    })
 }
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod verdicts;

@@ -3,6 +3,7 @@
 use std::cell::LazyCell;
 
 use evaluation_run::{Operation, RunDirectory};
+use loadgen_judge::excuses::unexplained_outage;
 use loadgen_record::{
     quantity::{thousands, time},
     statistics::LatencyRecorder,
@@ -19,8 +20,6 @@ use crate::{
 const TIMES_LATENCY: f64 = 4.0;
 /// Fewer requests do not show an outage.
 const MIN_REQUESTS: usize = 5;
-/// A fault explains outages for this long after its heal, or as long as it lasted: retries back off, s.
-const AFTERMATH_S: f64 = 15.0;
 /// How many errors are quoted.
 const MAX_ERRORS: usize = 2;
 
@@ -94,7 +93,8 @@ pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Find
             .into_iter()
             .map(|span| (span.0.max(ready_s), span.1))
             .filter(|span| span.1 - span.0 >= min_s);
-        let spans = spans.filter_map(|span| between_faults(span, failovers)).filter(is_proven);
+        let faults = || failovers.iter().map(|fault| (fault.asked_s, fault.healed_s));
+        let spans = spans.filter_map(|span| unexplained_outage(span, faults(), DECIDING_S)).filter(is_proven);
         spans.map(|(from_s, to_s)| Outage { from_s, to_s, kind }).max_by(by_length)
     };
     let kinds = slots.keys().flatten().copied();
@@ -104,16 +104,4 @@ pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Find
 
 fn by_length(a: &Outage, b: &Outage) -> std::cmp::Ordering {
     (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s))
-}
-
-/// The part of an outage between the aftermath of earlier faults and the next one; `None` if it began during a fault.
-fn between_faults((began_s, mut to_s): (f64, f64), failovers: &[Failover]) -> Option<(f64, f64)> {
-    let mut from_s = began_s;
-    for fault in failovers {
-        match fault.healed_s.filter(|healed_s| healed_s + DECIDING_S < began_s) {
-            Some(healed_s) => from_s = from_s.max(healed_s + AFTERMATH_S.max(healed_s - fault.asked_s)),
-            None => to_s = to_s.min(fault.asked_s),
-        }
-    }
-    (to_s > from_s).then_some((from_s, to_s))
 }

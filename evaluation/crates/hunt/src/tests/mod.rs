@@ -1,6 +1,7 @@
 //! Whole searches against a pretended system, without a process or a clock.
 
 mod calls;
+mod verdicts;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -89,7 +90,7 @@ fn play_with(
     let inventory = Inventory::new(&request.base.cluster);
     let nodes = Vec::from_iter(inventory.members().iter().map(|info| info.member.to_string()));
     let (mut search, mut runs) = (Search::new(request, faults, inventory).unwrap(), Vec::new());
-    while !search.left().is_zero() {
+    while !search.left().is_zero() || search.planner.queue.iter().any(|(purpose, _)| purpose.is_follow_up()) {
         let mut run = search.planner.next_run().unwrap();
         Scenario::parse(&search.planner.provisions(&run).to_toml(), "a.toml").unwrap().settle().unwrap();
         run.start = Duration::from_secs(1);
@@ -106,7 +107,11 @@ fn play_with(
             if !outcome.is_clean() {
                 break;
             }
-            let status = Status { calls: calls(&run.faults), ..status(record.clone()) };
+            let status = Status {
+                calls: calls(&run.faults),
+                has_last_rules: tables.contains("eventually_"),
+                ..status(record.clone())
+            };
             let Some(trial) = search.next_trial(&mut run, &status).unwrap() else { break };
             for (index, fault) in (record.fault_numbers().end..).zip(&trial) {
                 let members = if fault.target.members().is_empty() {
@@ -259,7 +264,8 @@ fn nodes_are_isolated_if_a_run_without_faults_shows_that_it_works() {
     let is_isolated = |run: &Scenario| run.cluster.custom.as_ref().unwrap().node.is_isolated();
     for works in [true, false] {
         let (runs, summary) = play(&STORE.replace(", network = 'shared'", ""), "", |run, outcome| {
-            outcome.findings.extend((is_isolated(run) && !works).then(Finding::default));
+            let outage = Finding { is_lateness: true, ..Finding::default() };
+            outcome.findings.extend((is_isolated(run) && !works).then_some(outage));
         });
         assert_eq!(Vec::from_iter(runs[..4].iter().map(is_isolated)), [false, true, works, works]);
         assert_eq!(

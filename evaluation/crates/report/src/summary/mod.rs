@@ -330,6 +330,9 @@ pub(crate) struct AddedFields {
     /// Where the scenario may not do what was meant; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// The rows of `excused.csv`; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    excused: Vec<loadgen_record::excused::Excused>,
 }
 
 /// A row of `properties.csv` with its result.
@@ -351,6 +354,7 @@ impl AddedFields {
             flows: crate::traffic::FlowFigures::all(run),
             timings: run.traffic.timings.clone(),
             warnings: crate::traffic::warnings(run),
+            excused: run.excused.clone(),
             properties: (run.properties.all.iter().cloned())
                 .map(|property| PropertyResult { result: property.status(), property })
                 .collect(),

@@ -45,6 +45,7 @@ pub(super) fn all(
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
         ("evidence", run.map(|run| evidence(run, detail)).unwrap_or_default()),
+        ("excused", shorten(run.into_iter().flat_map(words::excused), detail)),
         ("growth", run.map(|run| growth(run, detail)).unwrap_or_default()),
         ("checks", checks(&assessment.checks, detail)),
         ("properties", properties(&assessment.properties, detail)),

@@ -22,6 +22,8 @@ pub struct FlowRun<'a> {
     index: usize,
     /// How often that was sent, and when first.
     attempts: Option<(u32, Instant)>,
+    /// The latency of its last attempt, s.
+    latency_s: f64,
     /// Why it cannot be sent.
     error: Option<TemplateError>,
     has_failed: bool,
@@ -57,6 +59,7 @@ impl<'a> FlowRun<'a> {
             own,
             index: 0,
             attempts: None,
+            latency_s: f64::INFINITY,
             error,
             has_failed: false,
         }
@@ -153,6 +156,11 @@ impl<'a> FlowRun<'a> {
         healed: Option<Instant>,
     ) -> bool {
         let is_rule = repeat.otherwise == Otherwise::Violation;
+        let (violations, latency_s) = (&self.http.nodes[self.node].violations, sent.elapsed().as_secs_f64());
+        // A quick refusal says nothing about the usual latency.
+        let fastest_s =
+            violations.note_poll(self.op.f, if answered.answer == Answer::Ok { latency_s } else { f64::MAX });
+        let latency_s = std::mem::replace(&mut self.latency_s, latency_s).min(latency_s);
         // A rule outlasts the errors that a fault causes.
         let Some(last) = answered
             .error
@@ -173,7 +181,8 @@ impl<'a> FlowRun<'a> {
         // Without a response, nobody knows whether the condition holds.
         if repeat.otherwise != Otherwise::Continue && answered.status.is_some() {
             let error = format!("expected {} within {bound}: {last}", repeat.until.as_written());
-            if is_rule && let Err(error) = self.http.nodes[self.node].violations.report(self.op.f, &error) {
+            let polls = json!({ "status": answered.status, "latency_s": latency_s, "fastest_s": fastest_s });
+            if is_rule && let Err(error) = violations.report_with(self.op.f, &error, &polls) {
                 self.http.defect.report(format!("a violation cannot be recorded: {error}"));
             }
             (answered.answer, answered.error) = (self.http.after_error(true), Some(error));

@@ -4,12 +4,17 @@ use std::{os::unix::ffi::OsStrExt as _, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
 use loadgen_console as console;
+use loadgen_judge::{Finding, Kind, Observations, Rule, rules, verdict::Verdict};
 use loadgen_record::{
     Manifest,
     evidence::Evidence,
+    excused::Excused,
     file,
     limit::{Judged, LimitReport},
-    properties::{Properties, Property, Status},
+    problems::NodeProblem,
+    properties::Properties,
+    read_events, text,
+    trials::{TrialRecord, Unsteady},
 };
 use loadgen_scenario::Scenario;
 use veil_types::in_json;
@@ -32,19 +37,16 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     let summary = Summary::of(folder, &scenario, manifest.interrupted.is_some())?;
     let storage = loadgen_record::table::Storage::for_run(folder, &scenario, &manifest);
     let judged = Judged::with_storage(folder, &scenario, &manifest, &storage)?;
-    let doubts = Evidence::read(folder)?.doubts();
-    let mut open = Properties::read(folder)?.all;
-    open.retain(|property| property.status() <= Status::Inconclusive);
-    for Property { source, name, .. } in &open {
-        console::aside(format_args!(
-            "{} {name:?} did not pass: `evaluation report` judges it",
-            source.name()
-        ));
+    let evidence = Evidence::read(folder)?;
+    let doubts = evidence.doubts();
+    let findings = findings(folder, &scenario, &evidence)?;
+    for finding in &findings {
+        console::aside(format_args!("{}; `evaluation report` judges it", text::line(&finding.reason())));
     }
     let statuses = loadgen_record::statuses::read(folder)?;
     loadgen_record::statuses::warning(&statuses).into_iter().for_each(console::aside);
     loadgen_record::traffic::read(folder)?.warnings().for_each(console::aside);
-    let code = exit_code(&judged, manifest.complete && doubts.is_empty() && open.is_empty());
+    let code = exit_code(&judged, manifest.complete && doubts.is_empty() && findings.is_empty());
     if json {
         let told = serde_json::json!({
             "folder": in_json(folder),
@@ -79,14 +81,26 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     Ok(code)
 }
 
-/// 1 if a limit does not hold, and 3 if the run does not show what it was meant to show.
+/// What the judge finds without an analysis of the history. How the run has strayed from its plan is told apart.
+fn findings(folder: &Path, scenario: &Scenario, evidence: &Evidence) -> anyhow::Result<Vec<Finding>> {
+    let (events, trials) = (read_events(&folder.join(file::EVENTS))?, TrialRecord::read(folder)?);
+    let (properties, excused) = (Properties::read(folder)?.all, Excused::read(folder)?);
+    let mut findings = rules::find(&Observations {
+        problems: NodeProblem::read(folder)?,
+        trials: &trials,
+        unsteady: Unsteady::read(folder)?,
+        properties: &properties,
+        excused: &excused,
+        ..Observations::new(scenario, &events, evidence)
+    });
+    findings.retain(|finding| finding.rule != Rule::AsPlanned);
+    Ok(findings)
+}
+
+/// Only a limit fails here. Any other finding may have an excuse that takes the whole analysis.
 fn exit_code(judged: &Judged, complete: bool) -> u8 {
-    let is_undecided = judged.limits.iter().any(|limit| limit.undecided);
-    match judged.broken().next() {
-        Some(_) => 1,
-        None if complete && !is_undecided => 0,
-        None => 3,
-    }
+    let kinds = Vec::from_iter(judged.limits.iter().filter_map(rules::kind_of_limit));
+    Verdict::of(kinds.contains(&Kind::Limit), !complete || !kinds.is_empty()).exit_code()
 }
 
 #[cfg(test)]

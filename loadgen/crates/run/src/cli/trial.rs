@@ -204,7 +204,7 @@ async fn perform(
     drop(system);
     cluster.end().await;
     performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))?;
-    show_properties(&seen.judge(&options.out, &[], started).all)
+    show_properties(&seen.complete(&options.out, &[], started).0.all)
 }
 
 /// Lists what became of the user's rules. The error is the first that is violated or undecided.

@@ -61,8 +61,19 @@ impl Deployment {
         let supervisor = Arc::new(Supervisor::new(cluster, scenario, start));
         let supervised = async {
             let (observer, journal, supervisor, rules) = (&observer, &journal, &supervisor, system.rules());
-            let loading =
-                Loading { options, folder, observer, journal, supervisor, rules, watching, start, started };
+            let set_up = system.set_up_time();
+            let loading = Loading {
+                options,
+                folder,
+                observer,
+                journal,
+                supervisor,
+                rules,
+                watching,
+                start,
+                started,
+                set_up,
+            };
             let loading = Box::pin(load(loading, targets, pool, stop));
             let ended = match rules {
                 Some(rules) => rules.beside(loading, start, stop).await,

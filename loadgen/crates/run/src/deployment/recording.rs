@@ -8,13 +8,16 @@ use std::{
 
 use futures_util::future::OptionFuture;
 use loadgen_cluster::FIRST_DATABASE;
+use loadgen_judge::excuses::Hit;
 use loadgen_record::{
-    Event, Manifest, Readback, StageSample, file,
+    Event, Manifest, Readback, StageSample,
+    excused::Excused,
+    file,
     file_operations::FileOperationCount,
     interruption::{Cause, Interruption},
     problems::NodeProblem,
     transitions::{self, Transition},
-    trials::TrialRecord,
+    trials::{TrialRecord, Unsteady},
     write_events, write_node_samples, write_stage_samples,
 };
 use tokio::time::Instant;
@@ -67,6 +70,7 @@ pub(crate) struct Recording {
     observed: Observations,
     transitions: Vec<Transition>,
     seen: Option<Seen>,
+    excused: Vec<Excused>,
     problems: Vec<NodeProblem>,
     services: Vec<(NodeId, String)>,
     file_operations: Vec<FileOperationCount>,
@@ -78,7 +82,7 @@ impl Exercised {
         let Self { system, supervisor, observer, journal, mut measured } = self;
         let Measured { ended, manifest, state, start, .. } = &mut measured;
         let Nodes { cluster, database, .. } = system.nodes().clone();
-        let mut crashes = supervisor.crashes();
+        let (mut crashes, mut excused) = (supervisor.crashes(), supervisor.excused());
         ended.failures.splice(..0, supervisor.report(&mut ended.events, &mut ended.evidence));
         drop(supervisor);
         let (services, file_operations) = match &cluster {
@@ -106,6 +110,7 @@ impl Exercised {
         }
         // Before they are cut short, which could leave a part of a secret.
         let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
+        let details = details.chain(excused.iter_mut().map(|exit| &mut exit.detail));
         for text in
             crashes.iter_mut().flat_map(|crash| [&mut crash.evidence, &mut crash.message]).chain(details)
         {
@@ -119,18 +124,20 @@ impl Exercised {
         let crashes = Vec::from_iter(crashes.iter().map(|crash| failures::of_crash(crash, &ended.failures)));
         ended.failures.retain(|one| one.cause != Cause::Crash || one.fault.is_some());
         ended.failures.splice(..0, crashes);
-        Recording { measured, observed, transitions, seen, problems, services, file_operations }
+        Recording { measured, observed, transitions, seen, excused, problems, services, file_operations }
     }
 }
 
 impl Recording {
     /// Completes the run directory.
     pub(crate) fn write(self, Run { folder, began_at, stop, watching, .. }: &Run) -> Result<(), RunError> {
-        let Self { measured, observed, transitions, seen, problems, services, file_operations } = self;
+        let Self { measured, observed, transitions, seen, mut excused, problems, services, file_operations } =
+            self;
         let Measured { manifest, start, started, parts, mut ended, longest_stall, state } = measured;
         let (scenario, FinalState { readback, stages, .. }) = (&ended.scenario, state);
         NodeProblem::write(folder, &problems)?;
         TrialRecord::write(folder, &ended.trials)?;
+        Unsteady::write(folder, &ended.unsteady)?;
         ended.calls.write(folder)?;
         loadgen_record::file_operations::write(folder, &file_operations)?;
 
@@ -142,8 +149,13 @@ impl Recording {
         write_events(&folder.join(file::EVENTS), &events)?;
         transitions::write(folder, &transitions)?;
         if let Some(seen) = seen {
-            seen.judge(folder, &events, started).write(folder)?;
+            let (properties, of_rules) = seen.complete(folder, &Hit::all(&events, &scenario.faults), started);
+            properties.write(folder)?;
+            excused.extend(of_rules);
         }
+        // The file has a limit, and doubts affect the verdict.
+        excused.sort_by_key(|one| !loadgen_judge::excuses::is_doubt(one));
+        Excused::write(folder, &excused)?;
         let gathered = gather::gather(folder, &parts, ended.counted, started, scenario.operation_names())?;
         ended
             .failures

@@ -1,6 +1,9 @@
 //! The meaning of the lines that Antithesis's SDKs write.
 
+use std::time::Duration;
+
 use loadgen_cluster::sdk;
+use loadgen_judge::excuses::{Incident, Symptom, explain};
 use loadgen_record::properties::{Modality, Source};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -61,6 +64,16 @@ struct Violation {
     operation: String,
     node: u64,
     message: String,
+    /// Only for a missed deadline.
+    #[serde(default)]
+    polls: Option<Polls>,
+}
+
+#[derive(Deserialize)]
+struct Polls {
+    status: u16,
+    latency_s: f64,
+    fastest_s: f64,
 }
 
 /// Records a line. Events and hints for a search mean nothing here.
@@ -70,9 +83,17 @@ pub(super) fn record(ledger: &mut Ledger, origin: &Origin, at_s: f64, line: &[u8
             "antithesis_setup" => ledger.is_set_up |= content["status"] == "complete",
             "antithesis_assert" => Assertion::deserialize(content)?.record(ledger, origin, at_s),
             sdk::VIOLATION => {
-                let Violation { operation, node, message } = Violation::deserialize(content)?;
+                let Violation { operation, node, message, polls } = Violation::deserialize(content)?;
                 let origin = Origin { node: Some(node), name: Some(format!("n{node}")) };
-                ledger.fail((Source::Response, &operation, Modality::Always), Some(at_s), &origin, &message);
+                let key = (Source::Response, &*operation, Modality::Always);
+                let excuse = polls.and_then(|Polls { status, latency_s, fastest_s }| {
+                    let symptom = Symptom::MissedDeadline { status, latency_s, fastest_s };
+                    explain(&Incident { member: Some(node), at: Duration::from_secs_f64(at_s), symptom }, &[])
+                });
+                match excuse {
+                    Some(excuse) => ledger.excuse(key, excuse, at_s, &origin, &message),
+                    None => ledger.fail(key, Some(at_s), &origin, &message),
+                }
             }
             _ => {}
         }

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use loadgen_cluster::sdk;
@@ -17,6 +17,7 @@ use loadgen_record::{
     untrusted,
 };
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::{
     assertions,

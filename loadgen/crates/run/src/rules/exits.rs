@@ -1,11 +1,9 @@
-//! Decides which exits of test commands are findings, once the times of all faults are known.
+//! Records what became of the test commands, once the times of all faults are known.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
-use loadgen_record::{
-    Event, EventKind,
-    properties::{Ending, Execution, Modality, Source},
-};
+use loadgen_judge::excuses::{Hit, Incident, Symptom, explain};
+use loadgen_record::properties::{Ending, Execution, Modality, Source};
 
 use super::{
     catalog::{Command, Role},
@@ -15,22 +13,9 @@ use super::{
 /// The exit codes of a program that is not executable, or not found.
 pub(super) const CANNOT_RUN: RangeInclusive<i32> = 126..=127;
 
-/// A fault on one member, from its request until its heal was complete.
-pub(super) struct Window<'a> {
-    pub(super) injection: &'a Event,
-    pub(super) healed_s: f64,
-}
-
-pub(super) fn windows(events: &[Event]) -> Vec<Window<'_>> {
-    let of = |kind| events.iter().filter(move |event| event.event == kind);
-    let windows = of(EventKind::Fault).map(|injection| {
-        let heals = of(EventKind::Heal).filter(|heal| heal.fault == injection.fault);
-        Window {
-            injection,
-            healed_s: heals.map(|heal| heal.completed_s).reduce(f64::max).unwrap_or(f64::INFINITY),
-        }
-    });
-    windows.collect()
+/// A time of the ledger. What precedes the load counts as its start.
+pub(super) fn since_start(at_s: f64) -> Duration {
+    Duration::try_from_secs_f64(at_s).unwrap_or_default()
 }
 
 /// `exit code 2: connection refused`.
@@ -54,49 +39,48 @@ pub(super) fn never_started(own: &[&Execution]) -> bool {
         .all(|one| one.ending == Ending::Error || one.code.is_some_and(|code| CANNOT_RUN.contains(&code)))
 }
 
-/// The times in which faults explain that a command fails: until `recovery_s` after the heal, or until it next succeeds.
-fn disturbed(faults: &[Window], own: &[&Execution], recovery_s: f64) -> Vec<(f64, f64)> {
-    let spans = faults.iter().map(|fault| {
-        let later = &own[own.partition_point(|one| one.to_s < fault.healed_s)..];
-        let success = later.iter().find(|one| one.ending == Ending::Ok && one.from_s >= fault.healed_s);
-        (
-            fault.injection.invoked_s,
-            success.map_or(f64::INFINITY, |one| one.to_s).max(fault.healed_s + recovery_s),
-        )
-    });
-    spans.collect()
-}
-
 /// Adds a property for each command.
-pub(super) fn judge(ledger: &mut Ledger, commands: &[Command], faults: &[Window], recovery_s: f64) {
+pub(super) fn record(ledger: &mut Ledger, commands: &[Command], faults: &[Hit], recovery: Duration) {
     for command in commands {
         let key = (Source::Command, &*command.job.name, Modality::Always);
         let own = executions_of(ledger, command);
-        let (spans, is_missing) = (disturbed(faults, &own, recovery_s), never_started(&own));
-        let others =
-            Vec::from_iter(own.iter().filter(|one| one.ending != Ending::Ok).map(|&one| one.clone()));
+        let is_missing = never_started(&own);
+        let (mut others, mut last_success) = (Vec::new(), Duration::ZERO);
+        for one in &own {
+            match one.ending {
+                Ending::Ok => last_success = last_success.max(since_start(one.from_s)),
+                _ => others.push(((*one).clone(), last_success)),
+            }
+        }
         let passes = (own.len() - others.len()) as u64;
         ledger.entry(key).passes = passes;
-        for one in others {
-            let is_disturbed = spans.iter().any(|(from_s, to_s)| one.to_s >= *from_s && one.from_s <= *to_s);
-            match one.ending {
+        for (one, last_success) in others {
+            let symptom = Symptom::Command { began: since_start(one.from_s), last_success, recovery };
+            let may_be_excused =
+                if one.ending == Ending::TimedOut { command.role.repeats() } else { command.may_fail };
+            let excuse = explain(&Incident { member: None, at: since_start(one.to_s), symptom }, faults)
+                .filter(|_| may_be_excused);
+            match (one.ending, excuse) {
                 _ if is_missing => ledger.doubt(key, &describe(&one)),
-                Ending::Failed | Ending::Error if is_disturbed && command.may_fail => {
-                    ledger.entry(key).ignored += 1;
+                (Ending::Ok | Ending::Stopped, _) => ledger.entry(key).ignored += 1,
+                (_, Some((excuse, hit))) => {
+                    let excuse = (excuse, hit.map(|hit| faults[hit].fault));
+                    ledger.excuse(key, excuse, one.to_s, &Origin::default(), &describe(&one));
                 }
-                Ending::Failed => ledger.fail(key, Some(one.to_s), &Origin::default(), &describe(&one)),
-                Ending::Error => ledger.doubt(key, &describe(&one)),
-                Ending::TimedOut if !is_disturbed || !command.role.repeats() => {
+                (Ending::Failed, None) => {
+                    ledger.fail(key, Some(one.to_s), &Origin::default(), &describe(&one));
+                }
+                (Ending::Error, None) => ledger.doubt(key, &describe(&one)),
+                (Ending::TimedOut, None) => {
                     ledger.doubt(key, &format!("it exceeded workload.timeout: {}", describe(&one)));
                 }
-                _ => ledger.entry(key).ignored += 1,
             }
         }
     }
     require_result(ledger, commands);
     for command in commands.iter().filter(|command| command.role == Role::Singleton && !faults.is_empty()) {
         let end_s = executions_of(ledger, command).last().map_or(0.0, |one| one.to_s);
-        if faults.iter().all(|fault| fault.injection.invoked_s > end_s) {
+        if faults.iter().all(|fault| fault.from > since_start(end_s)) {
             let key = (Source::Command, &*command.job.name, Modality::Always);
             ledger.doubt(key, &format!("it ended at {end_s:.1} s, before the first fault"));
         }

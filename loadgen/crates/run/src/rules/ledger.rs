@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use loadgen_record::properties::{
-    Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
+use loadgen_judge::excuses::{self, Excuse};
+use loadgen_record::{
+    excused::Excused,
+    properties::{Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source},
 };
 use loadgen_scenario::custom::Secrets;
 
@@ -26,7 +28,8 @@ pub(super) struct Ledger {
     secrets: Secrets,
     properties: BTreeMap<(Source, String, Modality), Property>,
     pub(super) executions: Vec<Execution>,
-    /// How many of them were not ok.
+    pub(super) excused: Vec<Excused>,
+    /// How many executions were not ok.
     unsuccessful: usize,
     /// The names of the origins in which an assertion has held.
     pub(super) asserting: BTreeSet<String>,
@@ -65,6 +68,42 @@ impl Ledger {
         }
     }
 
+    /// Records what would be a violation, but for the judge's excuse and the fault behind it.
+    pub(super) fn excuse(
+        &mut self,
+        key: Key,
+        (excuse, fault): (&Excuse, Option<usize>),
+        at_s: f64,
+        origin: &Origin,
+        detail: &str,
+    ) {
+        let property = self.entry(key);
+        property.ignored += 1;
+        let subject = property.name.clone();
+        // Only the first one is quoted, and redacting is slow.
+        let is_first = !self
+            .excused
+            .iter()
+            .any(|one| (&*one.excuse, &one.subject, one.node) == (excuse.name, &subject, origin.node));
+        let detail = if is_first { redact(&self.secrets, detail) } else { String::new() };
+        Excused {
+            excuse: excuse.name.to_owned(),
+            source: Some(key.0),
+            subject,
+            node: origin.node,
+            count: 1,
+            at_s,
+            fault,
+            detail,
+        }
+        .add_to(&mut self.excused);
+    }
+
+    /// Whether there is something for which the only excuse is a doubt.
+    pub(super) fn has_doubt(&self) -> bool {
+        self.excused.iter().any(excuses::is_doubt)
+    }
+
     /// Records that a result is missing.
     pub(super) fn doubt(&mut self, key: Key, why: &str) {
         if self.entry(key).detail.is_none() {
@@ -93,6 +132,7 @@ impl Ledger {
     /// Makes all times relative to this one.
     pub(super) fn shift(&mut self, zero_s: f64) {
         let spans = self.executions.iter_mut().flat_map(|one| [&mut one.from_s, &mut one.to_s]);
+        let spans = spans.chain(self.excused.iter_mut().map(|one| &mut one.at_s));
         for time in self.properties.values_mut().filter_map(|one| one.at_s.as_mut()).chain(spans) {
             *time = ((*time - zero_s) * 1e3).round() / 1e3;
         }

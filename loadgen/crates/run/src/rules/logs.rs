@@ -8,14 +8,12 @@ use std::{
     time::SystemTime,
 };
 
+use loadgen_judge::excuses::{Excuse, Hit, Incident, Symptom, explain};
 use loadgen_record::properties::{Modality, Source};
-use loadgen_scenario::{
-    custom::{LogRules, Pattern},
-    fault::{FaultKind, ProcessState},
-};
+use loadgen_scenario::custom::{LogRules, Pattern};
 
 use super::{
-    exits::Window,
+    exits::since_start,
     ledger::{Key, Ledger, Origin},
 };
 
@@ -35,20 +33,6 @@ const STANDARD: [(&str, bool, &str); 4] = [
     ),
     ("data race", false, r"WARNING: (DATA RACE|ThreadSanitizer)"),
 ];
-const DISK_ERRORS: [&str; 3] = ["input/output error", "i/o error", "no space left"];
-/// A program that panics with one of these gives up, and relies on a restart. Its exit is judged as any other.
-const CONNECTION_ERRORS: [&str; 8] = [
-    "connection refused",
-    "connection reset",
-    "broken pipe",
-    "i/o timeout",
-    "no route to host",
-    "no such host",
-    "dial tcp",
-    "the database system is",
-];
-/// How long after its heal a disk fault explains a panic that does not name it, s.
-const AFTERMATH_S: f64 = 15.0;
 /// Longer lines are searched in pieces, bytes.
 const MAX_LINE: u64 = 1 << 20;
 /// How much is read of what follows a match, bytes, and how many lines of that are quoted.
@@ -71,7 +55,7 @@ impl Rule {
 /// The search of all logs of a run.
 pub(super) struct Search<'a> {
     pub(super) settings: &'a LogRules,
-    pub(super) faults: &'a [Window<'a>],
+    pub(super) faults: &'a [Hit],
     /// When the load began.
     pub(super) started: SystemTime,
     /// When the run began to end its members, s. What they log then does not count.
@@ -125,10 +109,10 @@ impl Search<'_> {
                     ledger.entry(rule.key()).failures += 1;
                 } else {
                     let excerpt = excerpt(&file, offset)?;
-                    if rule.is_fail_stop && self.is_explained(member, at_s.unwrap_or(self.end_s), &excerpt) {
-                        ledger.entry(rule.key()).ignored += 1;
-                    } else {
-                        ledger.fail(rule.key(), at_s, member, &excerpt);
+                    let noticed_s = at_s.unwrap_or(self.end_s);
+                    match self.excuse(member, noticed_s, &excerpt).filter(|_| rule.is_fail_stop) {
+                        Some(excuse) => ledger.excuse(rule.key(), excuse, noticed_s, member, &excerpt),
+                        None => ledger.fail(rule.key(), at_s, member, &excerpt),
                     }
                 }
             }
@@ -152,29 +136,14 @@ impl Search<'_> {
         times.collect()
     }
 
-    /// Whether a member has stopped because its disk or a connection failed.
-    fn is_explained(&self, member: &Origin, at_s: f64, excerpt: &str) -> bool {
+    /// The judge's excuse for a member that stops with these lines, and the fault behind it.
+    fn excuse(&self, member: &Origin, at_s: f64, excerpt: &str) -> Option<(&'static Excuse, Option<usize>)> {
         // Rust has the message of a panic in a second line.
         let lines = if excerpt.lines().next().is_some_and(|first| first.ends_with(':')) { 2 } else { 1 };
         let message = String::from_iter(excerpt.lines().take(lines)).to_lowercase();
-        let names = |errors: &[&str]| errors.iter().any(|error| message.contains(error));
-        let mut earlier = self
-            .faults
-            .iter()
-            .filter(|fault| Some(fault.injection.node) == member.node && fault.injection.invoked_s <= at_s);
-        let may_be_cut_off = at_s <= 0.0 || self.faults.iter().any(|fault| fault.injection.invoked_s <= at_s);
-        (may_be_cut_off && names(&CONNECTION_ERRORS))
-            || earlier.any(|fault| {
-                FaultKind::named(&fault.injection.detail).is_some_and(|kind| match kind.process_state() {
-                    ProcessState::Unstable => {
-                        kind.properties().destroys_data
-                            || at_s <= fault.healed_s + AFTERMATH_S
-                            || names(&DISK_ERRORS)
-                    }
-                    // In a power cut, a process may outlive its disk for a moment.
-                    _ => at_s <= fault.healed_s && names(&DISK_ERRORS),
-                })
-            })
+        let incident =
+            Incident { member: member.node, at: since_start(at_s), symptom: Symptom::Panic(&message) };
+        explain(&incident, self.faults).map(|(excuse, hit)| (excuse, hit.map(|hit| self.faults[hit].fault)))
     }
 }
 

@@ -23,8 +23,9 @@ use std::{
 
 use futures_util::future::{OptionFuture, join_all};
 use loadgen_cluster::{DriverError, process_name, sdk};
+use loadgen_judge::excuses::Hit;
 use loadgen_record::{
-    Event,
+    excused::Excused,
     properties::{Modality, Properties, Source},
 };
 use loadgen_scenario::custom::{Custom, is_secret_name};
@@ -161,13 +162,21 @@ impl Rules {
         self.conclude_within(limit, false, &watch::channel(false).1).await;
     }
 
+    /// Takes a line as if a client had just written it.
+    #[cfg(test)]
+    pub(crate) fn hear(&self, line: &serde_json::Value) {
+        let at_s = self.runner.collector.now_s();
+        assertions::record(&mut self.runner.ledger(), &Origin::default(), at_s, line.to_string().as_bytes())
+            .unwrap();
+    }
+
     /// Takes what has been seen, before the members are ended. The load began at `start`.
     pub(crate) async fn finish(&self, start: Instant) -> Seen {
         tokio::time::sleep(LOG_DELAY).await;
         let collector = self.runner.collector.clone();
         blocking(move || collector.poll()).await;
         let mut ledger = std::mem::take(&mut *self.runner.ledger());
-        ledger.shift((start.into_std() - self.runner.collector.epoch).as_secs_f64());
+        ledger.shift((start - self.runner.collector.epoch).as_secs_f64());
         Seen {
             ledger,
             custom: self.runner.site.custom.clone(),
@@ -189,22 +198,24 @@ pub(crate) struct Seen {
 
 impl Seen {
     /// Adds what takes the history, the logs and the times of faults. The load began at `started`.
-    pub(crate) fn judge(self, run: &Path, events: &[Event], started: SystemTime) -> Properties {
+    pub(crate) fn complete(
+        self,
+        run: &Path,
+        faults: &[Hit],
+        started: SystemTime,
+    ) -> (Properties, Vec<Excused>) {
         let Self { mut ledger, custom, commands, members, end_s } = self;
-        let faults = exits::windows(events);
+
         if let Some(settings) = &custom.commands {
-            exits::judge(&mut ledger, &commands, &faults, settings.recovery.as_secs_f64());
+            exits::record(&mut ledger, &commands, faults, settings.recovery);
         }
-        logs::Search { settings: &custom.logs, faults: &faults, started, end_s }.run(
-            &mut ledger,
-            run,
-            &members,
-        );
+        logs::Search { settings: &custom.logs, faults, started, end_s }.run(&mut ledger, run, &members);
         let answers = std::cell::LazyCell::new(|| history::answers(records(run), custom.operation_names()));
         for name in custom.judged_operations() {
             ledger.entry((Source::Response, name, Modality::Always)).passes =
                 answers.get(name).copied().unwrap_or(0);
         }
-        ledger.finish()
+        let excused = std::mem::take(&mut ledger.excused);
+        (ledger.finish(), excused)
     }
 }

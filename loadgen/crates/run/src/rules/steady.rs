@@ -3,10 +3,10 @@
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::join_all;
+use loadgen_judge::excuses::Hit;
 use loadgen_record::{
-    Event,
     properties::{Ending, Modality, Property, Source},
-    trials::State,
+    trials::{State, Unsteady},
 };
 use tokio::time::{Instant, sleep};
 
@@ -19,29 +19,29 @@ use super::{
     logs,
     runner::{Signal, blocking},
 };
-use crate::recovery::{Deadline, POLL_INTERVAL, Unsteady};
+use crate::recovery::{Deadline, POLL_INTERVAL};
 
 /// The longest pause between two executions of a check.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 impl Rules {
-    /// Whether a property is violated for which `counts` holds.
+    /// Whether a property is violated for which `counts` holds, or a violation is in doubt.
     pub(crate) fn is_violated(&self, counts: impl Fn(&Property) -> bool) -> bool {
-        self.runner.ledger().violated().any(counts)
+        let ledger = self.runner.ledger();
+        ledger.has_doubt() || ledger.violated().any(counts)
     }
 
     /// The violations in the logs and exit codes so far. They are recorded when the run ends.
-    pub(crate) async fn scan(&self, events: &[Event], start: Instant) -> Vec<Property> {
+    pub(crate) async fn scan(&self, faults: Vec<Hit>, start: Instant) -> Vec<Property> {
         let mut ledger = Ledger::default();
         ledger.executions.clone_from(&self.runner.ledger().executions);
-        ledger.shift((start.into_std() - self.runner.collector.epoch).as_secs_f64());
+        ledger.shift((start - self.runner.collector.epoch).as_secs_f64());
         let commands = self.schedule.as_ref().map(|one| (one.commands.clone(), one.settings.recovery));
         let (settings, run) = (self.runner.site.custom.logs.clone(), self.runner.site.folder.clone());
-        let (events, members, elapsed) = (events.to_vec(), self.members.clone(), start.elapsed());
+        let (members, elapsed) = (self.members.clone(), start.elapsed());
         blocking(move || {
-            let faults = exits::windows(&events);
             if let Some((commands, recovery)) = commands {
-                exits::judge(&mut ledger, &commands, &faults, recovery.as_secs_f64());
+                exits::record(&mut ledger, &commands, &faults, recovery);
             }
             let (started, end_s) = (SystemTime::now() - elapsed, elapsed.as_secs_f64());
             logs::Search { settings: &settings, faults: &faults, started, end_s }.run(
@@ -59,23 +59,34 @@ impl Rules {
         !join_all(self.checks.iter().map(|check| check.holds(&self.runner, stop))).await.contains(&false)
     }
 
-    /// Waits until every check holds. `pause_load` is called for one that may be waiting for work in progress.
+    /// Waits until every check holds, and returns those that do not. `pause_load` is called for one that may be waiting for work in
+    /// progress. Unless requests work, a check that has no result is not tried again.
     pub(crate) async fn until_checks_hold(
         &self,
         limit: Duration,
+        requests_work: bool,
         pause_load: impl Fn(),
         stop: &Signal,
-    ) -> Result<(), Unsteady> {
+    ) -> Vec<Unsteady> {
+        let mut found = Vec::new();
         // Without a pause, only the end of the run can tell whether a check holds eventually.
         let round = self.round();
         let limit = limit + 2 * round.unwrap_or_default();
         // Invariants come last, so that they see the work that this trial has delayed.
         for modality in round.map(|_| Modality::Eventually).into_iter().chain([Modality::Always]) {
             let due = self.checks.iter().filter(|check| check.key().2 == modality);
-            let waits = due.map(|check| self.until_holds(check, limit, &pause_load, stop));
-            join_all(waits).await.into_iter().collect::<Result<(), _>>()?;
+            let waits = due.map(|check| self.until_holds(check, limit, requests_work, &pause_load, stop));
+            found.extend(join_all(waits).await.into_iter().filter_map(Result::err));
         }
-        Ok(())
+        found
+    }
+
+    /// Whether there is a rule that only the end of the run can evaluate.
+    pub(crate) fn has_last_rules(&self) -> bool {
+        let mut commands = self.schedule.iter().flat_map(|schedule| &schedule.commands);
+        commands.any(|one| one.role == Role::Eventually)
+            || (self.round().is_none()
+                && self.checks.iter().any(|check| check.key().2 == Modality::Eventually))
     }
 
     /// The longest time that a test command has taken to succeed, s.
@@ -96,6 +107,7 @@ impl Rules {
         &self,
         check: &Checker,
         limit: Duration,
+        requests_work: bool,
         pause_load: &impl Fn(),
         stop: &Signal,
     ) -> Result<(), Unsteady> {
@@ -114,7 +126,11 @@ impl Rules {
                 let detail = format!("{detail} (after {}s without faults)", began.elapsed().as_secs());
                 check.record(&self.runner, execution, &detail);
                 return Err(Unsteady::new(State::Violated, name, ""));
-            } else if is_last || *stop.borrow() || execution.code == Some(*CANNOT_RUN.end()) {
+            } else if is_last
+                || (!requests_work && execution.ending != Ending::Failed)
+                || *stop.borrow()
+                || execution.code == Some(*CANNOT_RUN.end())
+            {
                 return Err(Unsteady::new(State::Unknown, name, &detail));
             }
             sleep((began.elapsed() / 4).clamp(POLL_INTERVAL, MAX_PAUSE)).await;
@@ -135,13 +151,10 @@ impl Rules {
             .any(|one| one.role == Role::Singleton && !executions_of(&self.runner.ledger(), one).is_empty())
     }
 
-    /// Waits until each repeated test command has succeeded anew.
-    pub(crate) async fn until_commands_succeed(
-        &self,
-        limit: Duration,
-        is_start: bool,
-    ) -> Result<(), Unsteady> {
-        let Some(schedule) = &self.schedule else { return Ok(()) };
+    /// Waits until each repeated test command has succeeded anew, and returns those that have not.
+    pub(crate) async fn until_commands_succeed(&self, limit: Duration, is_start: bool) -> Vec<Unsteady> {
+        let Some(schedule) = &self.schedule else { return Vec::new() };
+        let mut found = Vec::new();
         let (began, since_s) = (Instant::now(), if is_start { 0.0 } else { self.runner.collector.now_s() });
         let repeated = Vec::from_iter(schedule.commands.iter().filter(|command| command.role.repeats()));
         // The commands take turns, and the present round has to end first.
@@ -169,7 +182,7 @@ impl Rules {
                     continue;
                 }
                 let name = &command.job.name;
-                return Err(match recent.last() {
+                found.push(match recent.last() {
                     Some(last) if has_succeeded && last.ending == Ending::Failed => {
                         let detail = format!(
                             "after {}s without faults, {}",
@@ -186,8 +199,9 @@ impl Rules {
                         &last.map_or("it did not end".to_owned(), describe),
                     ),
                 });
+                break;
             }
         }
-        Ok(())
+        found
     }
 }

@@ -4,11 +4,9 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use loadgen_record::{
-    Event, EventKind,
-    properties::{Ending, Execution, Source, Status},
-};
-use loadgen_scenario::custom::LogRules;
+use loadgen_judge::excuses::Hit;
+use loadgen_record::properties::{Ending, Execution, Source, Status};
+use loadgen_scenario::{custom::LogRules, fault::FaultKind};
 use serde_json::json;
 
 use super::{
@@ -21,16 +19,9 @@ use super::{
 };
 
 /// A fault on n1 from 10 s to 20 s.
-fn fault(name: &str) -> [Event; 2] {
-    [(EventKind::Fault, 10.0), (EventKind::Heal, 20.0)].map(|(event, at_s)| Event {
-        event,
-        fault: Some(0),
-        node: 1,
-        term: None,
-        invoked_s: at_s,
-        completed_s: at_s,
-        detail: name.to_owned(),
-    })
+fn fault(name: &str) -> [Hit; 1] {
+    let [from, to] = [10, 20].map(Duration::from_secs);
+    [Hit { fault: 0, kind: FaultKind::named(name).unwrap(), member: 1, from, to }]
 }
 
 #[test]
@@ -61,11 +52,11 @@ fn a_fault_explains_an_exit_until_the_system_has_recovered() {
             });
         }
         let job = Job { source, name, program: Program::File("test".into()), env: Vec::new(), host: None };
-        exits::judge(
+        exits::record(
             &mut ledger,
             &[Command { job, role: Role::Parallel, may_fail }],
-            &exits::windows(&fault("kill")),
-            5.0,
+            &fault("kill"),
+            Duration::from_secs(5),
         );
         assert_eq!(ledger.finish().all[0].status(), expected, "{exits:?}");
     }
@@ -96,10 +87,10 @@ fn the_standard_patterns_spare_a_member_that_stops_for_its_disk() {
         fs::write(folder.join("log.txt"), line).unwrap();
         let time = humantime::format_rfc3339(started + Duration::from_secs(at_s));
         fs::write(folder.join("log.times"), format!("{} {time}\n", line.len())).unwrap();
-        let (mut ledger, events) = (Ledger::default(), fault(kind));
+        let (mut ledger, faults) = (Ledger::default(), fault(kind));
         let settings = LogRules { has_standard: true, ..LogRules::default() };
         let member = Origin { node: Some(1), name: Some("n1".to_owned()) };
-        Search { settings: &settings, faults: &exits::windows(&events), started, end_s: 100.0 }.run(
+        Search { settings: &settings, faults: &faults, started, end_s: 100.0 }.run(
             &mut ledger,
             run.path(),
             &[member],

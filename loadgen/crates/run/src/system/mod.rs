@@ -51,6 +51,11 @@ pub(crate) trait SystemUnderTest: Send + Sync {
         Box::pin(ready(Ok(())))
     }
 
+    /// How long that has taken.
+    fn set_up_time(&self) -> std::time::Duration {
+        std::time::Duration::ZERO
+    }
+
     /// The scenario, with what the start has found out about the system.
     fn for_generators(&self, scenario: Scenario) -> Scenario {
         scenario

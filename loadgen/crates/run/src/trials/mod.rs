@@ -2,18 +2,23 @@
 //!
 //! No fault follows one from which the system has not recovered, since that could cure it.
 
-mod endpoints;
 mod steady;
+#[cfg(test)]
+mod tests;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
 use loadgen_cluster::Cluster;
+use loadgen_judge::{
+    excuses::Hit,
+    steady::{Confidence, Endpoints, may_cure},
+};
 use loadgen_record::{
     evidence::finding,
     file,
     interruption::{Cause, Interruption},
     properties::Property,
-    trials::{State, TrialRecord},
+    trials::{State, TrialRecord, Unsteady},
 };
 use loadgen_scenario::{After, Fault, Load, OutcomeKind, Scenario, Stage, Trigger};
 use tokio::{
@@ -22,25 +27,35 @@ use tokio::{
 };
 use veil_env::executor;
 
-use self::endpoints::Endpoints;
 pub(crate) use self::steady::Steady;
 use crate::{
     RunOptions,
     injection::{Injected, Injector, Progress, crash_point, evidence::Recorder, healthy::Watch as Health},
-    recovery::{POLL_INTERVAL, Unsteady},
+    recovery::POLL_INTERVAL,
+    rules::Rules,
     search::{Members, Status},
 };
 
 /// How long a built-in system gets to recover.
 const RECOVERY: Duration = Duration::from_secs(60);
 /// How long the first fault waits at most to see what is normal.
-const BASELINE: Duration = Duration::from_secs(4);
+const BASELINE: Duration = Duration::from_secs(8);
+/// How long a fault that may cure the system waits at most to see whether it needs a cure.
+const BEFORE_CURE: Duration = Duration::from_secs(3);
 /// A shorter absence of a member may well go unnoticed.
 const NOTICEABLE: Duration = Duration::from_secs(1);
 /// How long the load goes on before a search that has no trial yet is asked again.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 /// Logs are searched for at most one part in this many of the time.
 const SCAN_PARTS: u32 = 20;
+
+/// All that keeps a system from its steady state.
+type Troubles = Vec<Unsteady>;
+
+/// The end of the trials for a reason that is recorded elsewhere.
+fn ended(state: State) -> Troubles {
+    vec![Unsteady::new(state, "", "")]
+}
 
 /// The rate at which the load goes on after its stages.
 fn final_rate(load: &Load) -> f64 {
@@ -77,6 +92,8 @@ pub(crate) struct Trials<'a> {
     pub(crate) evidence: Recorder,
     pub(crate) steady: Steady<'a>,
     pub(crate) start: Instant,
+    /// How long the system took to serve after its nodes were ready.
+    pub(crate) set_up: Duration,
 }
 
 /// What the trials of a run have done.
@@ -84,6 +101,7 @@ pub(crate) struct Course {
     /// With the faults that were chosen, and as long a load as they took.
     pub(crate) scenario: Scenario,
     pub(crate) trials: Vec<TrialRecord>,
+    pub(crate) unsteady: Vec<Unsteady>,
     pub(crate) injected: Injected,
 }
 
@@ -94,7 +112,7 @@ impl Trials<'_> {
         scenario.faults.retain(|_| self.options.chooser().is_none());
         let raised_rate = self.options.search.as_ref().is_some_and(|search| search.has_raised_rate());
         let trials = vec![TrialRecord { raised_rate, ..TrialRecord::default() }];
-        let mut course = Course { scenario, trials, injected: Injected::default() };
+        let mut course = Course { scenario, trials, unsteady: Vec::new(), injected: Injected::default() };
         let (interrupt, stop) = watch::channel(false);
         let watching = async {
             let broken = async {
@@ -116,35 +134,45 @@ impl Trials<'_> {
             result = self.repeat(&mut course, &stop) => result,
         };
         if let (Err(mut found), Some(last)) = (result, course.trials.last_mut()) {
-            if *stop.borrow() && found.state != State::Violated {
-                found = self.breakage().unwrap_or(State::Interrupted).into();
+            if *stop.borrow() {
+                // What had no time to show a result says nothing.
+                found.retain(|one| {
+                    !matches!(one.state, State::NotReady | State::Unknown | State::Interrupted)
+                });
+                if found.is_empty() {
+                    found = ended(self.breakage().unwrap_or(State::Interrupted));
+                }
             }
-            let Unsteady { state, subject, node, detail } = found;
+            let Unsteady { state, subject, node, detail, .. } = found[0].clone();
             *last = TrialRecord { state, subject, node, detail, ended_s: self.now_s(), ..last.clone() };
+            found.retain(|one| !one.subject.is_empty());
+            course.unsteady = found;
         }
         self.save(&mut course).await;
         course
     }
 
-    async fn repeat(&self, course: &mut Course, stop: &watch::Receiver<bool>) -> Result<(), Unsteady> {
+    async fn repeat(&self, course: &mut Course, stop: &watch::Receiver<bool>) -> Result<(), Troubles> {
         let scenario = &self.options.scenario;
         let mut endpoints = Endpoints::new(scenario);
         let mut written = Fault::trials(&scenario.faults);
         let mut scanned = Duration::ZERO;
         sleep_until(self.start).await;
-        self.steady.wait(&mut endpoints, self.limit(course), true, stop).await.map_err(
-            |found| match found.state {
-                State::Violated => found,
-                _ => Unsteady { state: State::NotReady, ..found },
-            },
-        )?;
+        self.steady.wait(&mut endpoints, None, self.limit(course), stop).await.map_err(|mut found| {
+            found
+                .iter_mut()
+                .filter(|one| one.state != State::Violated)
+                .for_each(|one| one.state = State::NotReady);
+            found
+        })?;
         course.trials[0].ended_s = self.now_s();
         // The load need not reach a follower. If one hangs, the run ends, and its final reads tell.
         let mut health = Health::default();
         let mut is_healthy =
             async |limit| matches!(timeout(limit, health.until_healthy(&*self.cluster)).await, Ok(Ok(())));
-        let shows_health =
-            self.options.chooser().is_some() && scenario.cluster.names_leader() && is_healthy(BASELINE).await;
+        let shows_health = self.options.chooser().is_some()
+            && scenario.cluster.names_leader()
+            && is_healthy(BASELINE / 2).await;
         loop {
             let since = Instant::now();
             self.steady.watch_anew();
@@ -162,24 +190,27 @@ impl Trials<'_> {
             };
             let mut stopped = stop.clone();
             if timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
-                return Err(State::Interrupted.into());
+                return Err(ended(State::Interrupted));
             }
-            while course.trials.len() == 1
-                && since.elapsed() < BASELINE
-                && !endpoints.has_baseline(&self.steady.observed())
-            {
-                sleep(POLL_INTERVAL).await;
+            self.steady.gather(since + BASELINE, |period| endpoints.wanted_for_baseline(period)).await;
+            if course.trials.len() > 1 && next.iter().flatten().any(may_cure) {
+                self.steady
+                    .gather(since + BEFORE_CURE, |period| endpoints.wanted(period, Confidence::Likely))
+                    .await;
             }
             // The last trial may have a late effect, and a long wait may hide a failure that needs no fault.
-            let observed = self.steady.observed();
-            endpoints.learn(&observed, course.trials.len() == 1);
-            if next.is_none()
-                || observed.answers.iter().any(|(_, one)| one.failed > 0 || one.pending > one.ok + 1)
-            {
-                self.steady.wait(&mut endpoints, self.limit(course), false, stop).await?;
+            let is_disturbed = endpoints.learn(&self.steady.observed().answers);
+            let is_strict = self.options.chooser().is_some() || scenario.pass.error_tolerance.is_some();
+            let confidence = match &next {
+                None if is_strict => Some(Confidence::High),
+                None => Some(Confidence::Likely),
+                Some(faults) => (is_disturbed || faults.is_empty()).then_some(Confidence::Provisional),
+            };
+            if confidence.is_some() {
+                self.steady.wait(&mut endpoints, confidence, self.limit(course), stop).await?;
             }
             let Some(faults) = next else {
-                self.steady.drain(&endpoints, self.recovery(), stop).await;
+                self.steady.drain(self.recovery(), stop).await;
                 return Ok(());
             };
             if !faults.is_empty() {
@@ -194,7 +225,7 @@ impl Trials<'_> {
         course: &mut Course,
         endpoints: &mut Endpoints<'_>,
         stop: &watch::Receiver<bool>,
-    ) -> Result<(), Unsteady> {
+    ) -> Result<(), Troubles> {
         endpoints.begin_trial();
         let index = course.trials.len();
         let first_fault = course.trials[index - 1].fault_numbers().end;
@@ -232,12 +263,17 @@ impl Trials<'_> {
         if let failures @ [_, ..] = &course.injected.failures[..] {
             // A fault may have failed because the system is dead, or have left it so.
             if failures.iter().all(|one| !matches!(one.cause, Cause::Crash | Cause::NotStarted)) {
-                let waited = self.steady.wait(endpoints, self.limit(course), false, stop).await;
-                waited.map_err(|found| Unsteady { state: State::Unknown, ..found })?;
+                let waited = self
+                    .steady
+                    .wait(endpoints, Some(Confidence::Provisional), self.limit(course), stop)
+                    .await;
+                waited.map_err(|found| {
+                    Vec::from_iter(found.into_iter().map(|one| Unsteady { state: State::Unknown, ..one }))
+                })?;
             }
-            return Err(State::Interrupted.into());
+            return Err(ended(State::Interrupted));
         }
-        self.steady.wait(endpoints, self.limit(course), false, stop).await?;
+        self.steady.wait(endpoints, Some(Confidence::Provisional), self.limit(course), stop).await?;
         let has_changed_answers =
             self.errors() > errors || slowest_s.max(self.steady.observed().slowest_s) > half_s;
         course.trials[index].noticed =
@@ -292,6 +328,9 @@ impl Trials<'_> {
         let (trial, counts) = (course.trials.last()?.clone(), self.steady.tally.total());
         let status = Status {
             operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
+
+            elapsed_s: self.now_s(),
+            has_last_rules: self.steady.rules.is_some_and(Rules::has_last_rules),
             members: Members::of(&*self.cluster).await,
             files: crash_point::count(&*self.cluster).await,
             calls: self.injector.calls.as_ref().map(|calls| calls.counts()).unwrap_or_default(),
@@ -304,17 +343,16 @@ impl Trials<'_> {
     }
 
     /// Looks for violations. `spent` is the time that searching the logs has taken so far.
-    async fn scan(&self, course: &Course, spent: &mut Duration) -> Result<(), Unsteady> {
+    async fn scan(&self, course: &Course, spent: &mut Duration) -> Result<(), Troubles> {
         if let Some(rules) = self.steady.rules.filter(|_| *spent * SCAN_PARTS <= self.start.elapsed()) {
             let began = Instant::now();
-            if let Some(found) =
-                rules.scan(&course.injected.events, self.start).await.iter().find(|one| self.counts(one))
-            {
-                return Err(Unsteady::new(State::Violated, &found.name, ""));
+            let faults = Hit::all(&course.injected.events, &course.scenario.faults);
+            if let Some(found) = rules.scan(faults, self.start).await.iter().find(|one| self.counts(one)) {
+                return Err(vec![Unsteady::new(State::Violated, &found.name, "")]);
             }
             *spent += began.elapsed();
         }
-        self.breakage().map_or(Ok(()), |state| Err(state.into()))
+        self.breakage().map_or(Ok(()), |state| Err(ended(state)))
     }
 
     /// What ends the trials at once.
@@ -340,7 +378,8 @@ impl Trials<'_> {
             .map_or(RECOVERY, |custom| custom.client.timeouts.convergence)
     }
 
-    /// How long the system gets to recover from the last trial. Retries back off for about as long as that has lasted.
+    /// How long the system gets to recover from the last trial. Retries back off for about as long as that has lasted,
+    /// and a restart may need what the first start needed.
     fn limit(&self, course: &Course) -> Duration {
         let timeouts = course.injected.events.iter().filter_map(|event| {
             let timeout =
@@ -348,7 +387,9 @@ impl Trials<'_> {
             (Duration::from_secs_f64(event.completed_s) + timeout).checked_sub(self.start.elapsed())
         });
         let lasted_s = course.trials.last().map_or(0.0, |last| last.healed_s - last.began_s);
-        timeouts.fold(self.recovery(), Duration::max) + Duration::from_secs_f64(lasted_s)
+        timeouts.fold(self.recovery(), Duration::max)
+            + self.set_up
+            + Duration::from_secs_f64(lasted_s + course.trials[0].ended_s)
     }
 
     /// Keeps the run directory's scenario up to date, so that the run can be read at any time.

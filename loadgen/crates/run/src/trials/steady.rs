@@ -2,7 +2,9 @@
 
 use std::{cell::Cell, time::Duration};
 
+use loadgen_judge::steady::{Answers, Confidence, Endpoint, Endpoints};
 use loadgen_record::trials::State;
+use loadgen_scenario::{Arrival, Load, OperationId};
 use loadgen_workload::generator::{
     REPORT_PERIOD,
     feedback::{Control, Observed},
@@ -12,10 +14,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::endpoints::Endpoints;
+use super::{Troubles, ended, final_rate};
 use crate::{
     pool::Tally,
-    recovery::{Deadline, POLL_INTERVAL, Unsteady},
+    recovery::{Deadline, POLL_INTERVAL},
     rules::Rules,
     supervision::Supervisor,
 };
@@ -23,8 +25,12 @@ use crate::{
 /// How often a request that does not work yet is asked for.
 const ASK_INTERVAL: Duration = Duration::from_millis(300);
 
+/// For how long requests that seem to work are watched. A time rather than a longer streak, which would take minutes at a low rate.
+const CONFIRMATION: Duration = Duration::from_secs(1);
+
 /// A system under load.
 pub(crate) struct Steady<'a> {
+    pub(crate) load: &'a Load,
     pub(crate) tally: Tally,
     pub(crate) controls: mpsc::UnboundedSender<Control>,
     pub(crate) rules: Option<&'a Rules>,
@@ -58,49 +64,87 @@ impl Steady<'_> {
         }
     }
 
-    /// Gives each part `limit` to work, and ends early at a `stop`. Checks come last, so that they see the work of requests
-    /// that followed the heal.
+    /// For how long the users of a flow may think: twice their mean.
+    fn think(&self) -> Duration {
+        2 * self.load.flows.values().map(|flow| flow.think).max().unwrap_or_default()
+    }
+
+    /// Gives each part `limit` to work, and ends early at a `stop`. At the start, there is no `confidence`, as there is no baseline.
+    ///
+    /// Checks come last, so that they see the work of requests that followed the heal. They run even if requests fail, since one
+    /// failure must not hide another.
     pub(super) async fn wait(
         &self,
         endpoints: &mut Endpoints<'_>,
+        confidence: Option<Confidence>,
         limit: Duration,
-        is_start: bool,
         stop: &watch::Receiver<bool>,
-    ) -> Result<(), Unsteady> {
+    ) -> Result<(), Troubles> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
             // Jobs that are stuck occupy the users that the requests need.
             self.until_deadlines_are_decided().await;
-            self.until_requests_work(endpoints, limit).await?;
+            let mut found = self
+                .until_requests_work(endpoints, confidence.unwrap_or(Confidence::Provisional), limit)
+                .await;
             self.tell(Control::Ask(Vec::new()));
-            self.until_deadlines_are_decided().await;
-            let Some(rules) = self.rules else { return Ok(()) };
-            rules.until_commands_succeed(limit, is_start).await
+            if found.is_empty() {
+                self.until_deadlines_are_decided().await;
+            }
+            if let Some(rules) = self.rules {
+                found.extend(rules.until_commands_succeed(limit, confidence.is_none()).await);
+            }
+            found
         };
         let mut stopped = stop.clone();
-        tokio::select! {
+        let mut found = tokio::select! {
             biased;
-            _ = stopped.wait_for(|stop| *stop) => return Err(State::Interrupted.into()),
-            works = load => works?,
+            _ = stopped.wait_for(|stop| *stop) => return Err(ended(State::Interrupted)),
+            found = load => found,
+        };
+        if let Some(rules) = self.rules.filter(|_| found.is_empty() || confidence.is_some()) {
+            let limit = limit + self.think();
+            found.extend(
+                rules.until_checks_hold(limit, found.is_empty(), || self.pause_load(true), stop).await,
+            );
         }
-        if let Some(rules) = self.rules {
-            rules.until_checks_hold(limit + endpoints.think(), || self.pause_load(true), stop).await?;
-            self.pause_load(false);
+        if !found.is_empty() {
+            return Err(found);
         }
+        self.pause_load(false);
         self.supervisor.settle(stop.clone()).await;
         Ok(())
     }
 
-    /// Pauses the load, and lets the flows and requests in progress end. The last checks are not to see half of one.
-    pub(super) async fn drain(
+    /// Lets the present period go on until no request is `wanted` any more, or the time is up.
+    pub(super) async fn gather(
         &self,
-        endpoints: &Endpoints<'_>,
-        limit: Duration,
-        stop: &watch::Receiver<bool>,
+        until: Instant,
+        wanted: impl Fn(&[(Endpoint, Answers)]) -> Vec<OperationId>,
     ) {
+        let mut asked = Instant::now();
+        while let wanted @ [_, ..] = &wanted(&self.observed().answers)[..]
+            && Instant::now() < until
+        {
+            self.ask(wanted, &mut asked);
+            sleep(POLL_INTERVAL).await;
+        }
+        self.tell(Control::Ask(Vec::new()));
+    }
+
+    /// Asks for these requests, unless they were `asked` for just now.
+    fn ask(&self, wanted: &[OperationId], asked: &mut Instant) {
+        if asked.elapsed() >= ASK_INTERVAL {
+            *asked = Instant::now();
+            self.tell(Control::Ask(wanted.to_vec()));
+        }
+    }
+
+    /// Pauses the load, and lets the flows and requests in progress end. The last checks are not to see half of one.
+    pub(super) async fn drain(&self, limit: Duration, stop: &watch::Receiver<bool>) {
         self.pause_load(true);
         let began = Instant::now();
-        if endpoints.has_flows() {
+        if !self.load.flows.is_empty() {
             self.watch_anew();
             sleep(2 * REPORT_PERIOD).await;
         }
@@ -126,37 +170,62 @@ impl Steady<'_> {
     async fn until_requests_work(
         &self,
         endpoints: &mut Endpoints<'_>,
+        confidence: Confidence,
         limit: Duration,
-    ) -> Result<(), Unsteady> {
-        let mut without_load = Ok(());
+    ) -> Troubles {
+        let mut found = self.watch(endpoints, confidence, limit / 3, true).await;
         for _ in 0..2 {
-            if self.watch(endpoints, limit / 3).await.is_ok() {
-                return Ok(());
+            if found.is_empty() {
+                break;
             }
             self.pause_load(true);
-            without_load = self.watch(endpoints, limit / 6).await;
+            self.watch(endpoints, Confidence::Provisional, limit / 6, false).await;
+            let fine = endpoints.seem_fine(&self.observed().answers);
             self.pause_load(false);
+            found = self.watch(endpoints, confidence, limit / 6, true).await;
+            for one in found.iter_mut().filter(|one| one.state != State::Unknown) {
+                if fine.contains(&(one.subject.clone(), one.node)) {
+                    one.state = State::Overloaded;
+                }
+            }
         }
-        without_load?;
-        self.watch(endpoints, limit / 3).await.map_err(|found| Unsteady { state: State::Overloaded, ..found })
+        found
     }
 
-    async fn watch(&self, endpoints: &mut Endpoints<'_>, limit: Duration) -> Result<(), Unsteady> {
+    /// Watches one period. If it `may_extend` that, it does so for as long as more answers would decide a request.
+    async fn watch(
+        &self,
+        endpoints: &mut Endpoints<'_>,
+        confidence: Confidence,
+        limit: Duration,
+        may_extend: bool,
+    ) -> Troubles {
         self.watch_anew();
-        let (mut deadline, mut asked) = (Deadline::after(limit.max(endpoints.round())), Instant::now());
-        let mut first_worked = None;
+        let rate = if self.load.arrival == Arrival::Closed {
+            f64::INFINITY
+        } else {
+            final_rate(self.load).max(0.01)
+        };
+        // It may take this long to send each request a few times.
+        let round = self.think()
+            + 2 * self.load.timeout
+            + Duration::from_secs_f64(4.0 * endpoints.requests_for_outage() as f64 / rate);
+        let (mut deadline, mut asked) = (Deadline::after(limit.max(round)), Instant::now());
+        let confirmation = if endpoints.is_demanding() { CONFIRMATION } else { Duration::ZERO };
+        let (mut first_worked, mut earlier) = (None, Vec::new());
         loop {
-            let observed = self.observed();
-            let wanted = endpoints.wanted(&observed);
-            let is_confirmed = wanted.is_empty()
-                && first_worked.get_or_insert_with(Instant::now).elapsed() >= endpoints.confirmation();
-            if is_confirmed || deadline.has_passed() {
-                return endpoints.judge(&observed);
+            let period = self.observed().answers;
+            let wanted = endpoints.wanted(&period, confidence);
+            if wanted.is_empty() && first_worked.get_or_insert_with(Instant::now).elapsed() >= confirmation {
+                return endpoints.conclude(&period, confidence);
             }
-            if asked.elapsed() >= ASK_INTERVAL {
-                asked = Instant::now();
-                self.tell(Control::Ask(wanted));
+            if deadline.has_passed() {
+                if !(may_extend && endpoints.needs_more(&period, &earlier, confidence)) {
+                    return endpoints.conclude(&period, confidence);
+                }
+                (deadline, earlier) = (Deadline::after(limit.max(round)), period);
             }
+            self.ask(&wanted, &mut asked);
             sleep(POLL_INTERVAL).await;
         }
     }

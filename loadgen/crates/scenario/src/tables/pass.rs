@@ -20,6 +20,12 @@ table! {
         implied: Vec<Implied> =
             list(choice(&Implied::ALL, Implied::name)).read(implied).or_value(Implied::ALL.into()).by_default("all")
             => Vec::from_iter(pass.implied.iter().map(|implied| implied.name()));
+        /// by how much faults may raise the error rate of a request [for good](verdict.md#as-well-as-before)
+        error_tolerance: Option<f64> = number().read(error_tolerance).optional().by_default("10 % after a trial")
+            => pass.error_tolerance;
+        /// how many times slower they may leave it
+        latency_tolerance: Option<f64> = number().read(latency_tolerance).optional().by_default("10 in a hunt")
+            => pass.latency_tolerance;
     }
 }
 
@@ -29,7 +35,21 @@ pub(super) fn read(keys: &PassKeys, faults: Option<usize>, cluster: &Cluster) ->
         history: history(keys.history(), cluster)?,
         limits: keys.limits().map_or(Ok(Vec::new()), |item| limits(&item, faults, cluster))?,
         implied: keys.implied()?,
+        error_tolerance: keys.error_tolerance()?,
+        latency_tolerance: keys.latency_tolerance()?,
     })
+}
+
+fn error_tolerance(item: &Item) -> Result<f64, Invalid> {
+    const EXPECTED: &str = "a share from \"0.1%\" to \"100%\"";
+    let share = item.share(EXPECTED)?;
+    (0.001..=1.0).contains(&share).then_some(share).ok_or_else(|| item.invalid("is out of range", EXPECTED))
+}
+
+fn latency_tolerance(item: &Item) -> Result<f64, Invalid> {
+    const EXPECTED: &str = "a factor from 1.5 to 1000000";
+    let factor = item.number(EXPECTED)?;
+    (1.5..=1e6).contains(&factor).then_some(factor).ok_or_else(|| item.invalid("is out of range", EXPECTED))
 }
 
 fn history(item: Option<Item>, cluster: &Cluster) -> Result<Vec<HistoryCheck>, Invalid> {

@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use loadgen_client::Twice;
+use loadgen_judge::steady::{Answers, Endpoint};
 use loadgen_record::Outcome;
 use loadgen_scenario::OperationId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-
-/// How much of an error is passed on, characters.
-const MAX_ERROR: usize = 1000;
 
 /// An order that changes a load in progress.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -28,28 +26,6 @@ pub enum Control {
     Injected,
     /// One has ended.
     Healed,
-}
-
-/// An operation, and the index of its node if the generator chooses that.
-pub type Endpoint = (OperationId, Option<usize>);
-
-/// What an endpoint has answered.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Answers {
-    /// The requests in flight.
-    pub pending: u64,
-    /// Those that succeeded.
-    pub ok: u64,
-    /// Those that failed or timed out.
-    pub failed: u64,
-    /// The failures after the first success.
-    pub relapses: u64,
-    /// The successes since the last failure.
-    pub streak: u64,
-    /// The error of the last failure.
-    pub error: String,
-    /// Its latency, s.
-    pub error_latency_s: f64,
 }
 
 /// The answers of one period so far.
@@ -84,31 +60,14 @@ impl FlowCount {
     }
 }
 
-impl Observed {
-    /// The answers to an operation at a node, or at all nodes.
-    pub fn at(&self, (operation, node): Endpoint) -> Answers {
-        let mut sum = Answers::default();
-        for (_, one) in
-            self.answers.iter().filter(|(at, _)| at.0 == operation && (node.is_none() || at.1 == node))
-        {
-            sum.pending += one.pending;
-            sum.ok += one.ok;
-            sum.failed += one.failed;
-            sum.relapses += one.relapses;
-            sum.streak += one.streak;
-            if one.failed > 0 {
-                (sum.error, sum.error_latency_s) = (one.error.clone(), one.error_latency_s);
-            }
-        }
-        sum
-    }
-}
-
 #[derive(Debug, Default)]
 struct State {
     /// `None` unless the run watches.
     period: Option<u64>,
     answers: BTreeMap<Endpoint, Answers>,
+    /// The requests of this period that are in flight, by their numbers, and how many have got one.
+    in_flight: BTreeMap<u64, (Endpoint, Instant)>,
+    numbered: u64,
     slowest_s: f64,
     is_paused: bool,
     asked: VecDeque<OperationId>,
@@ -123,24 +82,28 @@ struct State {
 
 /// The generator's side.
 #[derive(Debug, Default)]
-pub(super) struct Feedback(Mutex<State>);
+pub struct Feedback(Mutex<State>);
 
 /// What becomes of an operation that is due.
 #[derive(Debug, PartialEq)]
-pub(super) enum Admission {
+pub enum Admission {
+    /// It is sent.
     Send,
+    /// This one is sent instead.
     Replace(OperationId),
+    /// Nothing is sent.
     Skip,
 }
 
 /// An operation in flight that is watched.
-pub(super) struct Sent {
-    endpoint: Endpoint,
+pub struct Sent {
+    number: u64,
     period: u64,
 }
 
 impl Feedback {
-    pub(super) fn obey(&self, control: Control) {
+    /// Carries out an order.
+    pub fn obey(&self, control: Control) {
         let mut state = self.0.lock();
         match control {
             Control::Watch(period) => {
@@ -181,7 +144,7 @@ impl Feedback {
     }
 
     /// At least half of the load keeps its mix, since one request may only work after another.
-    pub(super) fn admit(&self) -> Admission {
+    pub fn admit(&self) -> Admission {
         let mut state = self.0.lock();
         let asked = if state.has_replaced_last { None } else { state.asked.pop_front() };
         state.has_replaced_last = asked.is_some();
@@ -219,42 +182,43 @@ impl Feedback {
         result
     }
 
-    pub(super) fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
+    /// Counts a request as in flight, if the run watches.
+    pub fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
         let mut state = self.0.lock();
-        let period = state.period?;
-        state.answers.entry(endpoint).or_default().pending += 1;
-        Some(Sent { endpoint, period })
+        let (period, number) = (state.period?, state.numbered);
+        state.numbered += 1;
+        state.in_flight.insert(number, (endpoint, Instant::now()));
+        Some(Sent { number, period })
     }
 
-    pub(super) fn end(&self, sent: Option<Sent>, outcome: &Outcome, latency: std::time::Duration) {
-        let Some(Sent { endpoint, period }) = sent else { return };
+    /// Counts its answer.
+    pub fn end(&self, sent: Option<Sent>, outcome: &Outcome, latency: std::time::Duration) {
+        let Some(Sent { number, period }) = sent else { return };
         let mut state = self.0.lock();
         state.slowest_s = state.slowest_s.max(latency.as_secs_f64());
         if state.period != Some(period) {
             return;
         }
-        let answers = state.answers.entry(endpoint).or_default();
-        answers.pending -= 1;
-        match outcome {
-            Outcome::Ok(_) | Outcome::Refused(_) => {
-                answers.ok += 1;
-                answers.streak += 1;
-            }
-            Outcome::Failed(error) | Outcome::Unknown(error) => {
-                answers.failed += 1;
-                answers.relapses += u64::from(answers.ok > 0);
-                answers.streak = 0;
-                answers.error = error.chars().take(MAX_ERROR).collect();
-                answers.error_latency_s = latency.as_secs_f64();
-            }
-        }
+        let Some((endpoint, _)) = state.in_flight.remove(&number) else { return };
+        let result = match outcome {
+            Outcome::Ok(_) | Outcome::Refused(_) => Ok(()),
+            Outcome::Failed(error) | Outcome::Unknown(error) => Err(&**error),
+        };
+        state.answers.entry(endpoint).or_default().add(result, latency);
     }
 
-    pub(super) fn observed(&self) -> Option<Observed> {
+    /// The answers of the present period; `None` unless the run watches.
+    pub fn observed(&self) -> Option<Observed> {
         let state = self.0.lock();
+        let (period, mut all, now) = (state.period?, state.answers.clone(), Instant::now());
+        for (endpoint, sent) in state.in_flight.values() {
+            let answers = all.entry(*endpoint).or_default();
+            answers.pending += 1;
+            answers.overdue += u64::from(answers.is_overdue(now - *sent));
+        }
         Some(Observed {
-            period: state.period?,
-            answers: Vec::from_iter(state.answers.clone()),
+            period,
+            answers: Vec::from_iter(all),
             slowest_s: state.slowest_s,
             duplicates: state.duplicates,
             earlier_flows: state.flows[1],
@@ -280,7 +244,7 @@ mod tests {
         feedback.end(earlier, &Outcome::Ok(Reply::Done), Duration::ZERO);
         feedback.end(feedback.begin(endpoint), &Outcome::Failed("503".into()), Duration::ZERO);
         let expected = Answers { failed: 1, error: "503".into(), ..Answers::default() };
-        assert_eq!(feedback.observed().unwrap().at(endpoint), expected);
+        assert_eq!(Answers::at(&feedback.observed().unwrap().answers, endpoint), expected);
     }
 
     #[test]

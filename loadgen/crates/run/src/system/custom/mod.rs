@@ -54,6 +54,8 @@ pub(crate) struct CustomSystem {
     options: ClientOptions,
     /// Who leads, and the client that asks.
     leaders: Option<(Arc<Leaders>, Arc<CustomClient>)>,
+    /// How long the nodes took to serve after they were ready.
+    set_up_time: OnceLock<Duration>,
     /// When the first stage began.
     start: OnceLock<Instant>,
     /// An operation that shows whether a node serves: a read, if the workload has one.
@@ -247,10 +249,16 @@ impl SystemUnderTest for CustomSystem {
 
     fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
         Box::pin(async move {
+            let began = Instant::now();
             self.set_up_with(&mut |_| {}).await?;
+            self.set_up_time.get_or_init(|| began.elapsed().min(self.custom.client.timeouts.setup));
             self.probe_nodes().await;
             Ok(())
         })
+    }
+
+    fn set_up_time(&self) -> Duration {
+        self.set_up_time.get().copied().unwrap_or_default()
     }
 
     fn rules(&self) -> Option<&Rules> {

@@ -247,6 +247,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
         client,
         options,
         leaders,
+        set_up_time: OnceLock::new(),
         start: OnceLock::new(),
         probe,
         all_serve: OnceLock::new(),

@@ -1,6 +1,4 @@
-//! The service manager of a run: starts a member again if a fault explains its exit, and reports a crash if none does.
-
-mod causes;
+//! The service manager of a run: starts a member again if the judge has an excuse for its exit, and reports a crash if not.
 
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
@@ -10,9 +8,11 @@ use loadgen_cluster::{
     spec::NodeSpec,
     supervision::{Exit, Restart, SUCCESSFUL_START, Supervision},
 };
+use loadgen_judge::excuses::{Excuse, Hit, Incident, Symptom, explain};
 use loadgen_record::{
     Event, EventKind,
     evidence::EvidenceRow,
+    excused::Excused,
     interruption::{Cause, Interruption},
 };
 use loadgen_scenario::{
@@ -25,8 +25,6 @@ use tokio::{
     time::{Instant, sleep},
 };
 use veil_types::NodeId;
-
-use self::causes::{Hit, explain};
 
 /// The pause between checks of a member.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -71,6 +69,7 @@ struct Log {
     failures: Vec<Interruption>,
     /// How often each hit has made each member exit.
     exits: BTreeMap<(usize, NodeId), u32>,
+    excused: Vec<Excused>,
     /// When the member of a hit was back from an exit after the heal.
     healed: BTreeMap<usize, Duration>,
 }
@@ -136,7 +135,7 @@ impl Supervisor {
             Hit { fault, kind: kind.clone(), member: id, from: self.start.elapsed(), to: Duration::MAX };
         match member.phase {
             // The heal starts it.
-            _ if hit.ends_process() => *member = Member::default(),
+            _ if hit.kind.ends_process() => *member = Member::default(),
             // Nothing else would use the disk.
             Phase::Due(_) if hit.is_on_disk() && !self.is_kept_down(id) => {
                 self.respawn(driver, id, &mut member).await;
@@ -161,7 +160,7 @@ impl Supervisor {
             return true;
         };
         let own = self.find(fault, id).filter(|_| exit.restart != Restart::NoPolicy);
-        let Some(hit) = explain(&self.hits.lock(), id, &exit, true, since).or(own) else { return false };
+        let Some(hit) = self.excuse(id, &exit, true).map(|(_, hit)| hit).or(own) else { return false };
         member.recovery = Some(Recovery { hit, since, attempt: exit.age, follows_disk_error: false });
         member.phase = Phase::Starting;
         self.judge(id, &mut member, &exit);
@@ -205,9 +204,14 @@ impl Supervisor {
             .collect()
     }
 
+    /// The exits for which there was an excuse.
+    pub(crate) fn excused(&self) -> Vec<Excused> {
+        self.log.lock().excused.clone()
+    }
+
     /// Adds the restarts to the record of the faults, and returns the members that have failed.
     pub(crate) fn report(&self, events: &mut [Event], evidence: &mut Vec<EvidenceRow>) -> Vec<Interruption> {
-        let Log { failures, exits, healed } = std::mem::take(&mut *self.log.lock());
+        let Log { failures, exits, healed, .. } = std::mem::take(&mut *self.log.lock());
         let hits = self.hits.lock();
         evidence.extend(exits.into_iter().map(|((hit, id), count)| EvidenceRow {
             fault: hits[hit].fault,
@@ -296,8 +300,8 @@ impl Supervisor {
         let has_failed_start =
             (is_starting || age < SUCCESSFUL_START) && !follows_disk_error && !exit.is_fatal;
         let ongoing = member.recovery.filter(|_| may_retry && has_failed_start);
-        let cause =
-            explain(&self.hits.lock(), id, exit, is_starting, now).or(ongoing.map(|recovery| recovery.hit));
+        let excuse = self.excuse(id, exit, is_starting);
+        let cause = excuse.map(|(_, hit)| hit).or(ongoing.map(|recovery| recovery.hit));
         let Some(hit) = cause else {
             member.recovery = None;
             return self.give_up(id, member, Cause::Crash, evidence);
@@ -316,12 +320,41 @@ impl Supervisor {
         match delay {
             Ok(delay) => {
                 member.phase = Phase::Due(now + delay);
-                *self.log.lock().exits.entry((hit, id)).or_default() += 1;
+                let fault = Some(self.hits.lock()[hit].fault);
+                let mut log = self.log.lock();
+                *log.exits.entry((hit, id)).or_default() += 1;
+                // A failed start belongs to the exit before it.
+                if let Some((excuse, _)) =
+                    excuse.filter(|_| ongoing.is_none() || log.excused.iter().all(|one| one.node != Some(id)))
+                {
+                    let (excuse, subject, at_s) = (excuse.name.to_owned(), self.name(id), now.as_secs_f64());
+                    Excused {
+                        excuse,
+                        source: None,
+                        subject,
+                        node: Some(id),
+                        count: 1,
+                        at_s,
+                        fault,
+                        detail: evidence,
+                    }
+                    .add_to(&mut log.excused);
+                }
             }
             Err(why) => {
                 self.give_up(id, member, Cause::NotStarted, format!("{} {why}: {evidence}", self.name(id)));
             }
         }
+    }
+
+    /// The judge's excuse for an exit, and the index of the hit behind it.
+    fn excuse(&self, id: NodeId, exit: &Exit, is_starting: bool) -> Option<(&'static Excuse, usize)> {
+        let incident = Incident {
+            member: Some(id),
+            at: self.start.elapsed(),
+            symptom: Symptom::Exit { exit, is_starting },
+        };
+        explain(&incident, &self.hits.lock()).and_then(|(excuse, hit)| Some((excuse, hit?)))
     }
 
     async fn respawn(&self, driver: &dyn Supervision, id: NodeId, member: &mut Member) {

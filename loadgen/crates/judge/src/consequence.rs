@@ -1,9 +1,9 @@
 //! Which failures of a run only follow from others.
 
-use loadgen_record::properties::Source;
+use loadgen_record::properties::{Modality, Source};
 use loadgen_scenario::HistoryCheck;
 
-use super::{Finding, Kind, Rule, Variant};
+use crate::{Finding, Kind, Rule, Variant};
 
 /// Anomalies that one bug tends to cause together, by the beginnings of their names. Each explains the later ones.
 const FAMILIES: [&[&str]; 2] = [
@@ -25,6 +25,14 @@ impl Finding {
             }
             (_, Rule::Property(Source::Log, _)) => {
                 is_down && self.cause.is_some() && self.cause == other.cause
+            }
+            (_, Rule::Property(Source::Check, Modality::Eventually)) => self.rule == Rule::Steady,
+            // A wrong answer counts as an error of its request.
+            (_, Rule::Steady) if matches!(self.rule, Rule::Property(Source::Response, _)) => {
+                other.unsteady.as_ref().is_some_and(|one| {
+                    self.variant == Some(Variant::Property(one.subject.clone()))
+                        && (1..=self.violations).contains(&one.failed)
+                })
             }
             (Kind::Diverged, _) => self.kind == Kind::WrongAnswer && matches!(self.rule, Rule::Check(_)),
             (Kind::WrongAnswer, Rule::Check(HistoryCheck::Consistency)) => FAMILIES.iter().any(|family| {
@@ -65,7 +73,7 @@ impl Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::findings::Member;
+    use crate::Member;
 
     fn of(kind: Kind, rule: Rule, cause: Option<&str>) -> Finding {
         let members = vec![Member { id: 1, name: "n1".into() }];

@@ -1,18 +1,20 @@
-//! The findings about single members: they crash, do not come back, or leak.
+//! The findings about single members: they crash, or do not come back.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::{Manifest, MemberKind, interruption::Cause, problems::Symptom};
+use loadgen_record::{
+    MemberKind,
+    interruption::Cause,
+    problems::{NodeProblem, Symptom},
+};
 
-use super::{Finding, Kind, Member, Rule};
-use crate::{failover::Failover, growth};
+use crate::{Finding, Kind, Observations, Rule};
 
 /// The members that did not start again. Peers only leave the run incomplete.
-pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
-    let mut failures = run.interruptions();
+pub(super) fn not_started(run: &Observations) -> Vec<Finding> {
+    let mut failures = run.interruptions.clone();
     failures.sort_by_key(|failure| failure.member);
     let findings = failures.into_iter().filter(|one| one.cause == Cause::NotStarted).filter_map(|failure| {
         let id = failure.member.filter(|id| MemberKind::of(*id) != MemberKind::Peer)?;
-        let member = Member::of(run, id);
+        let member = run.member(id);
         let text = format!("{} did not start again", run.label(member.id));
         Some(Finding {
             members: vec![member],
@@ -26,23 +28,17 @@ pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
 }
 
 /// The other members that crashed, or did not serve the same as the rest after the last heal.
-pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
-    let recorded = run.problems.iter().map(|problem| (problem.node, problem.symptom, &problem.detail));
-    // Somebody else may have stopped a node of an existing cluster.
-    let is_own = run.manifest.driver != Manifest::EXISTING;
-    let readback = run.readback.iter().filter(|readback| is_own && !readback.needs_operator());
-    let silent = readback.flat_map(|readback| &readback.silent);
-    let silent = silent.map(|(node, why)| (Some(*node), Symptom::NotServing, why));
+pub(super) fn not_back(run: &Observations) -> Vec<Finding> {
     let not_started = not_started(run);
-    let interruptions = run.interruptions();
-    let findings = recorded.chain(silent).filter_map(|(id, symptom, detail)| {
-        let members = Vec::from_iter(id.map(|id| Member::of(run, id)));
+
+    let findings = run.problems.iter().filter_map(|&NodeProblem { node: id, symptom, ref detail }| {
+        let members = Vec::from_iter(id.map(|id| run.member(id)));
         let name = members.first().map_or_else(|| "a process".to_owned(), |member| run.label(member.id));
         let (kind, rule, text) = match symptom {
             _ if not_started.iter().any(|finding| finding.members == members) => return None,
             Symptom::Crashed => (Kind::Crash, Rule::NoCrash, format!("{name} crashed: {detail}")),
             // A fault may not have been healed.
-            _ if !run.manifest.complete => return None,
+            _ if !run.is_complete => return None,
             Symptom::NotServing if id.is_none() => (Kind::NotRecovered, Rule::Serves, detail.clone()),
             Symptom::NotServing => {
                 (Kind::NotRecovered, Rule::Serves, format!("{name} no longer serves: {detail}"))
@@ -51,7 +47,7 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
                 (Kind::Diverged, Rule::ReplicasAgree, format!("the replicas diverged: {detail}"))
             }
         };
-        let noticed = interruptions.iter().find(|one| one.cause == Cause::Crash && one.member == id);
+        let noticed = run.interruptions.iter().find(|one| one.cause == Cause::Crash && one.member == id);
         Some(Finding {
             members,
             span_s: noticed.and_then(|one| one.at_s.zip(one.at_s)),
@@ -64,16 +60,16 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
 }
 
 /// Adds what the log of a member says about its exit. No verdict depends on that.
-pub(super) fn add_cause(run: &RunDirectory, failovers: &[Failover], finding: &mut Finding) {
+pub(super) fn add_cause(run: &Observations, finding: &mut Finding) {
     let what = match finding.rule {
         Rule::NoCrash => "crashed",
         Rule::Restarts => "did not start again",
         _ => return,
     };
     let Some(member) = finding.members.first() else { return };
-    let Some(exit) = run.exits.get(&member.id) else { return };
+    let Some(exit) = run.last_words.get(&member.id) else { return };
     // Folders would leave no room for the rest.
-    let words = exit.cause.text.split(' ').map(|word| match word.rsplit_once('/') {
+    let words = exit.text.split(' ').map(|word| match word.rsplit_once('/') {
         Some((folder, file)) if folder.contains('/') => format!("…/{file}"),
         _ => word.to_owned(),
     });
@@ -83,19 +79,10 @@ pub(super) fn add_cause(run: &RunDirectory, failovers: &[Failover], finding: &mu
         exit.at_s,
         Vec::from_iter(words).join(" ")
     ));
-    finding.cause = Some(exit.cause.gist.clone());
+    finding.cause = Some(exit.gist.clone());
     finding.span_s = Some((exit.at_s, exit.at_s));
     // The fault that found the member dead came too late to be the cause.
     if finding.rule == Rule::NoCrash {
-        finding.fault = failovers.iter().rfind(|fault| fault.asked_s <= exit.at_s).map(|fault| fault.index);
+        finding.fault = run.fault_before(exit.at_s);
     }
-}
-
-pub(super) fn leaks(run: &RunDirectory) -> impl Iterator<Item = Finding> {
-    growth::leaks(run).into_iter().map(|growth| Finding {
-        members: vec![Member::of(run, growth.node)],
-        span_s: Some(growth.span_s()),
-        evidence: vec![growth.to_string()],
-        ..Finding::new(Kind::Leak, Rule::NoLeak, format!("file descriptors leak: {growth}"))
-    })
 }

@@ -1,28 +1,28 @@
 //! The findings of the user's own rules.
 
-use evaluation_run::{
-    RunDirectory,
-    message::{Message, Severity},
-};
 use loadgen_record::{
     properties::{Modality, Property, Source, Status},
     quantity::thousands,
 };
 
-use super::{Finding, Kind, Member, Rule, Variant};
-use crate::failover::Failover;
+use crate::{Finding, Kind, Member, Observations, Rule, Variant};
 
 /// How much of a counter-example the text of a finding has, characters.
 const MAX_QUOTED: usize = 240;
 
 /// A finding for each property that is violated or undecided, the earliest first.
-pub(super) fn find(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
-    let mut findings =
-        Vec::from_iter(run.properties.all.iter().filter_map(|one| of(run.manifest.complete, failovers, one)));
+pub(super) fn find(run: &Observations) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(run.properties.iter().filter_map(|one| {
+        let at_s = one.at_s.filter(|_| one.kind != Modality::Eventually);
+        Some(Finding {
+            fault: at_s.and_then(|at_s| run.fault_before(at_s)),
+            ..of(run.is_complete, run.panic_in, one)?
+        })
+    }));
     let onset = |finding: &Finding| finding.span_s.map_or(f64::INFINITY, |span| span.0);
     findings.sort_by(|a, b| onset(a).total_cmp(&onset(b)));
     let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
-    if has_rules && run.properties.all.is_empty() && run.manifest.complete {
+    if has_rules && run.properties.is_empty() && run.is_complete {
         let text = format!("the scenario has rules, but {} is missing", Property::FILE);
         findings.push(Finding::new(Kind::Undecided, Rule::AsPlanned, text));
     }
@@ -30,11 +30,11 @@ pub(super) fn find(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
 }
 
 /// The signature that a violation of this property has.
-pub fn signature(property: &Property) -> Option<String> {
-    Some(of(true, &[], property)?.signature())
+pub fn signature(property: &Property, panic_in: fn(&str) -> Option<String>) -> Option<String> {
+    Some(of(true, panic_in, property)?.signature())
 }
 
-fn of(is_complete: bool, failovers: &[Failover], property: &Property) -> Option<Finding> {
+fn of(is_complete: bool, panic_in: fn(&str) -> Option<String>, property: &Property) -> Option<Finding> {
     let Property { source, name, at_s, .. } = property;
     let (title, is_eventual) = (property.title(), property.kind == Modality::Eventually);
     let (kind, what) = match (property.status(), source) {
@@ -53,28 +53,21 @@ fn of(is_complete: bool, failovers: &[Failover], property: &Property) -> Option<
     let place = property.origin.as_ref().map(|origin| format!(" in {origin}")).unwrap_or_default();
     let time = at_s.map(|at_s| format!(" at {at_s:.1} s")).unwrap_or_default();
     let text = format!("{what}{place}{time}: {}", quote(property));
-    let fault = failovers.iter().rfind(|fault| !is_eventual && Some(fault.asked_s) <= *at_s);
     Some(Finding {
         title: (property.failures > 1 && !is_eventual)
             .then(|| format!("{} × {text}", thousands(property.failures))),
-        cause: logged_panic(property),
+        // It tells the panics apart that one log pattern matches.
+        cause: property.detail.as_deref().filter(|_| *source == Source::Log).and_then(panic_in),
         variant: Some(Variant::Property(name.clone())),
         members: Vec::from_iter(
             property.node.zip(property.origin.clone()).map(|(id, name)| Member { id, name }),
         ),
         span_s: at_s.zip(*at_s),
-        fault: fault.map(|fault| fault.index),
+
         violations: property.failures,
         evidence: Vec::from_iter(property.detail.clone()),
         ..Finding::new(kind, Rule::Property(*source, property.kind), text)
     })
-}
-
-/// What tells the panics apart that one log pattern matches.
-fn logged_panic(property: &Property) -> Option<String> {
-    let excerpt = property.detail.as_ref().filter(|_| property.source == Source::Log)?;
-    let (at, message) = Message::worst(&Vec::from_iter(excerpt.lines().take(2)))?;
-    (at == 0 && message.severity >= Severity::Fatal).then_some(message.gist)
 }
 
 /// The counter-example in one line. Its middle is left out, since a program says last why it has failed.

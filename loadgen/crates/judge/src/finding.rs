@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use evaluation_run::{RunDirectory, escape};
 use loadgen_record::{
     MemberKind,
     interruption::Cause,
     properties::{Modality, Source},
+    text::short_line,
+    trials::Unsteady,
 };
 use loadgen_scenario::{HistoryCheck, Implied};
 
 /// What `fail: ` leaves of 100 columns.
-pub(super) const HEADLINE_WIDTH: usize = 94;
+pub const HEADLINE_WIDTH: usize = 94;
 
 /// What was found. The failures come first, by their seriousness. The others make a run inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,6 +151,8 @@ pub enum Variant {
     Property(String),
     /// The name of a request.
     Request(String),
+    /// The name of a request that has become slow.
+    Slow(String),
     /// No request that a limit covers was due.
     NothingDue,
 }
@@ -161,6 +164,7 @@ impl Variant {
             Self::Anomaly(name) => (*name).to_owned(),
             Self::Interruption(cause) => cause.name(),
             Self::FaultType(name) | Self::Property(name) | Self::Request(name) => name.clone(),
+            Self::Slow(name) => format!("{name}/slow"),
             Self::NothingDue => "nothing_due".to_owned(),
         }
     }
@@ -176,10 +180,6 @@ pub struct Member {
 }
 
 impl Member {
-    pub(super) fn of(run: &RunDirectory, id: u64) -> Self {
-        Self { id, name: run.member_name(id) }
-    }
-
     /// What it shares with the members that run the same program; `None` for a node.
     fn role(&self) -> Option<&str> {
         match MemberKind::of(self.id) {
@@ -194,7 +194,7 @@ impl Member {
 /// Why a failure may not be the system's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Doubt {
-    /// Its name in the [table of reasons](super::doubt::REASONS).
+    /// Its name in the [table of excuses](crate::excuses::EXCUSES).
     pub reason: &'static str,
     /// The fault whose mechanism may have caused the failure.
     pub fault: Option<usize>,
@@ -230,11 +230,14 @@ pub struct Finding {
     /// The finding in a sentence. It is only for people: no decision depends on it.
     pub text: String,
     /// What the headline says instead of the text.
-    pub(super) title: Option<String>,
+    pub title: Option<String>,
+    /// What did not work, for the rule `steady`.
+    pub unsteady: Option<Unsteady>,
 }
 
 impl Finding {
-    pub(super) fn new(kind: Kind, rule: Rule, text: String) -> Self {
+    /// One of which nothing else is known.
+    pub fn new(kind: Kind, rule: Rule, text: String) -> Self {
         Self {
             kind,
             rule,
@@ -248,6 +251,7 @@ impl Finding {
             evidence: Vec::new(),
             doubt: None,
             trial: None,
+            unsteady: None,
             text,
         }
     }
@@ -267,10 +271,13 @@ impl Finding {
     /// The signatures under which runs without trials report the same failure.
     pub fn other_signatures(&self) -> &'static [&'static str] {
         match (self.kind, &self.rule) {
+            _ if matches!(self.variant, Some(Variant::Slow(_))) => &[],
             (Kind::NotRecovered, Rule::Steady) if self.fault.is_none() => {
-                &["not_recovered/recovered", "outage/no_outage"]
+                &["not_recovered/recovered", "outage/no_outage", "unavailable/steady"]
             }
-            (Kind::NotRecovered, Rule::Steady) => &["not_recovered/recovered", "not_recovered/serves"],
+            (Kind::NotRecovered, Rule::Steady) => {
+                &["not_recovered/recovered", "not_recovered/serves", "outage/no_outage"]
+            }
             _ => &[],
         }
     }
@@ -289,7 +296,7 @@ impl Finding {
 
     /// The same, cut to the width of a terminal.
     pub fn headline(&self) -> String {
-        escape::short_line(self.title(), HEADLINE_WIDTH)
+        short_line(self.title(), HEADLINE_WIDTH)
     }
 
     /// Equal for two occurrences of the same failure, whatever their times, faults, values and nodes:

@@ -1,0 +1,116 @@
+//! Compares the end of a run without trials with the time before its first fault.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use evaluation_run::RunDirectory;
+use loadgen_judge::steady::{Answers, Baseline, Confidence, Tolerance};
+use loadgen_record::{
+    EventKind,
+    trials::{State, Unsteady},
+};
+use loadgen_scenario::{OperationId, OutcomeKind};
+
+use crate::released;
+
+/// How much of the load is compared at most on each side, s.
+const COMPARED_S: f64 = 30.0;
+
+/// The requests that were not seen to end within the tolerances that the scenario sets.
+pub(crate) fn beyond_set_tolerances(run: &RunDirectory) -> Vec<Unsteady> {
+    let pass = &run.scenario.pass;
+    let tolerance =
+        Tolerance { errors: pass.error_tolerance.unwrap_or(1.0), latency: pass.latency_tolerance };
+    let is_set = pass.error_tolerance.or(pass.latency_tolerance).is_some();
+    compare(run, |_| is_set.then_some(tolerance))
+}
+
+/// Names the user's own requests that have ended beyond a default tolerance.
+pub fn warnings(run: &RunDirectory) -> Vec<String> {
+    let pass = &run.scenario.pass;
+    let applies = |kind: OperationId| kind.built_in().is_none() && !released::has_first_definitions(run);
+    let found = compare(run, |kind| applies(kind).then_some(Tolerance::DEFAULT));
+    let warnings = found.into_iter().filter_map(|Unsteady { state, subject, detail, .. }| {
+        let (what, key) = match state {
+            State::Failing | State::Unanswered if pass.error_tolerance.is_none() => {
+                ("fails more often", "error_tolerance")
+            }
+            State::Slow if pass.latency_tolerance.is_none() => ("is slower", "latency_tolerance"),
+            _ => return None,
+        };
+        Some(format!("{subject} {what} after the last heal: {detail}; pass.{key} makes that a failure"))
+    });
+    warnings.collect()
+}
+
+/// The second half of the time after the last heal is compared, so that the system has the first half to recover.
+fn compare(run: &RunDirectory, tolerance: impl Fn(OperationId) -> Option<Tolerance>) -> Vec<Unsteady> {
+    let of = |kind| run.events.iter().filter(move |event| event.event == kind);
+    let first_s = of(EventKind::Fault).map(|fault| fault.invoked_s).reduce(f64::min);
+    let healed_s = of(EventKind::Heal).map(|heal| heal.completed_s).reduce(f64::max);
+    let mut kinds = run.scenario.load.main_operations();
+    kinds.retain(|kind| tolerance(*kind).is_some());
+
+    let Some((first_s, healed_s)) =
+        first_s.zip(healed_s).filter(|_| run.trials.is_empty() && !kinds.is_empty())
+    else {
+        return Vec::new();
+    };
+    let sent = run.totals().kinds;
+    kinds.retain(|kind| sent.contains(kind));
+    let (end_s, timeout) = (run.end_s(), run.scenario.load.timeout);
+    // What was still in flight at the first fault says nothing about the time before it.
+    let before = answers(run, (first_s - COMPARED_S).max(0.0), first_s, first_s);
+    let after =
+        answers(run, healed_s.midpoint(end_s).max(end_s - COMPARED_S).min(end_s), end_s, f64::INFINITY);
+    let found = kinds.into_iter().filter_map(|kind| {
+        let baseline = before.get(&kind).map(Baseline::of).unwrap_or_default();
+        let now = after.get(&kind).cloned().unwrap_or_default();
+        let comparison = baseline.compare(&now, tolerance(kind)?, Confidence::High, 0);
+        baseline.describe(run.scenario.operation_name(kind), &now, comparison, timeout)
+    });
+    found.collect()
+}
+
+/// Those to the requests that were due in some time, and had ended by `until_s`.
+fn answers(run: &RunDirectory, from_s: f64, to_s: f64, until_s: f64) -> BTreeMap<OperationId, Answers> {
+    let mut all = BTreeMap::<OperationId, Answers>::new();
+    for request in run.rows().due_between(from_s, to_s) {
+        let Some(done_s) = request.done_s().filter(|done_s| *done_s <= until_s) else { continue };
+        let result = if request.outcome == OutcomeKind::Ok { Ok(()) } else { Err("") };
+        let latency = Duration::try_from_secs_f64(done_s - request.due_s()).unwrap_or_default();
+        all.entry(request.kind).or_default().add(result, latency);
+    }
+    for (kind, answers) in &mut all {
+        let errors =
+            run.history.errors.iter().filter(|error| error.operation == *kind && error.last_s >= from_s);
+        answers.error = errors
+            .max_by(|a, b| a.last_s.total_cmp(&b.last_s))
+            .map(|error| error.example.clone())
+            .unwrap_or_default();
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_synthetic::SyntheticRun;
+
+    use super::*;
+    use crate::{assessment::assess, verdict::Verdict};
+
+    #[test]
+    fn lasting_errors_fail_a_run_without_trials_only_beyond_a_tolerance_that_is_set() {
+        for (tolerance, expected) in
+            [(None, Verdict::Pass), (Some(0.3), Verdict::Pass), (Some(0.05), Verdict::Fail)]
+        {
+            let mut run = SyntheticRun::leader_kill().run();
+            (run.scenario.pass.limits, run.scenario.pass.implied) = Default::default();
+            run.scenario.pass.error_tolerance = tolerance;
+            for request in run.history.operations.iter_mut().filter(|one| one.due_s() > 16.0).step_by(5) {
+                request.outcome = OutcomeKind::Failed;
+            }
+            let assessment = assess(&run);
+            assert_eq!(assessment.judgement.verdict, expected, "{:?}", assessment.judgement);
+        }
+    }
+}

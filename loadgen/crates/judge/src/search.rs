@@ -1,0 +1,145 @@
+//! What a search, such as a hunt, makes of the findings of its runs: which are accepted, and whether a fault is to blame.
+
+use std::collections::BTreeMap;
+
+use loadgen_record::properties::{Modality, Source};
+use loadgen_scenario::{Accepted, Fault, Scenario, custom::Driving};
+use serde::{Deserialize, Serialize};
+
+use crate::{Finding, Kind, Rule, Variant, steady::Count};
+
+/// A finding, as a run passes it to its search.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub struct Found {
+    /// See [`Finding::signature`].
+    pub signature: String,
+    /// Those that it has in a run without trials.
+    pub other_signatures: Vec<String>,
+    /// Whether it only shows in a long run.
+    pub takes_time: bool,
+    /// Whether something did not happen in time, as opposed to something wrong that has happened.
+    pub is_lateness: bool,
+    /// Whether a request no longer works.
+    pub is_outage: bool,
+    /// Whether that request is only slow.
+    pub is_slowness: bool,
+    /// Its name and its errors.
+    pub errors: Option<(String, Count)>,
+    /// Whether a checker found it in the history. Its trial is then only a guess.
+    pub is_anomaly: bool,
+    /// Whether it is a `[check]` of the user's.
+    pub is_check: bool,
+    /// Whether its signature names the cause, and not only a symptom.
+    pub has_cause: bool,
+    /// Whether the load alone could cause it, so that a fault is only blamed after a control.
+    pub needs_control: bool,
+    /// Whether it is in a doubt that trying it again would not remove.
+    pub stays_in_doubt: bool,
+    /// The finding in a sentence.
+    pub text: String,
+    /// The index of its trial, if that is known; 0 stands for the start.
+    pub trial: Option<usize>,
+    /// The fault whose mechanism may have caused it.
+    pub doubted_fault: Option<usize>,
+}
+
+impl Found {
+    /// A finding of a run of this scenario.
+    pub fn of(found: &Finding, scenario: &Scenario) -> Self {
+        let is_late = match (&found.rule, &found.variant) {
+            (Rule::Property(Source::Response, _), Some(Variant::Property(name))) => {
+                has_only_deadlines(scenario, name)
+            }
+            (rule, _) => matches!(rule, Rule::Steady | Rule::Property(_, Modality::Eventually)),
+        };
+        let errors = found.unsteady.as_ref().filter(|one| one.failed > 0 && one.failed < one.requests);
+        let is_slowness = matches!(found.variant, Some(Variant::Slow(_)));
+        Self {
+            signature: found.signature(),
+            other_signatures: found.other_signatures().iter().map(ToString::to_string).collect(),
+            takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
+            is_lateness: found.is_lateness() || found.kind >= Kind::Incomplete,
+            is_outage: found.rule == Rule::Steady,
+            is_slowness,
+            errors: errors
+                .filter(|_| !is_slowness)
+                .map(|one| (one.subject.clone(), Count { all: one.requests, bad: one.failed })),
+            is_anomaly: matches!(found.rule, Rule::Check(_)),
+            is_check: matches!(found.rule, Rule::Property(Source::Check, _)),
+            has_cause: found.cause.is_some(),
+            needs_control: is_late && found.trial > Some(0),
+            stays_in_doubt: found.doubt.as_ref().is_some_and(|doubt| doubt.reason == "own_polling"),
+            text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
+            trial: found.trial,
+            doubted_fault: found.doubt.as_ref().and_then(|doubt| doubt.fault),
+        }
+    }
+
+    /// Whether it has this signature in any kind of run.
+    pub fn has_signature(&self, signature: &str) -> bool {
+        self.signature == signature || self.other_signatures.iter().any(|other| other == signature)
+    }
+
+    /// The entry that accepts it after these faults.
+    pub fn accepted_by<'a>(&self, accept: &'a [Accepted], faults: &[Fault]) -> Option<&'a Accepted> {
+        let had = |kind: &String| faults.iter().any(|fault| fault.kind.name() == kind);
+        let mut alike = accept.iter().filter(|one| self.has_signature(&one.signature));
+        alike.find(|one| one.faults.is_empty() || one.faults.iter().any(had))
+    }
+}
+
+/// Whether the only wrong answer to a request is that to a poll at its deadline.
+fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
+    let Some(Driving::Http(requests)) = scenario.cluster.custom.as_ref().map(|custom| &custom.client.driving)
+    else {
+        return false;
+    };
+    requests.get(name).is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))
+}
+
+/// What a fresh copy has shown under as many requests, but without a fault.
+pub struct Control<'a> {
+    /// Its failures and doubts.
+    pub found: Vec<&'a Found>,
+    /// The errors of each request.
+    pub errors: &'a BTreeMap<String, Count>,
+    /// Whether it has worked until its planned end.
+    pub has_ended_steady: bool,
+}
+
+/// What a control makes of a failure.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Blame {
+    /// It needs the fault.
+    Fault,
+    /// The request becomes slow anyway, as when a table grows. That is no failure.
+    Age,
+    /// The load alone may have caused it. The text does not name the fault.
+    Unknown(String),
+}
+
+/// Compares a failure with its control; `None` if that could not be run.
+pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
+    let unchecked = |why: &str| Blame::Unknown(format!("{}, but {why}", failure.text));
+    let Some(control) = control else { return unchecked("no control without faults was run") };
+    if let Some(same) = control.found.iter().find(|one| failure.has_signature(&one.signature)) {
+        let advice = "the load alone causes that, as when it uses up a quota";
+        return if failure.is_slowness {
+            Blame::Age
+        } else {
+            Blame::Unknown(format!("{}; {advice}", same.text))
+        };
+    }
+    if !control.has_ended_steady {
+        let first = control.found.first().map(|one| format!(": {}", one.text)).unwrap_or_default();
+        return unchecked(&format!("a control without faults did not work to its end either{first}"));
+    }
+    match failure.errors.as_ref().and_then(|(name, own)| Some((name, own, *control.errors.get(name)?))) {
+        Some((name, own, other)) if !own.exceeds(other) => Blame::Unknown(format!(
+            "{name} fails without a fault too: {} of {} requests, which is within noise of the {} of {} after one",
+            other.bad, other.all, own.bad, own.all
+        )),
+        _ => Blame::Fault,
+    }
+}
