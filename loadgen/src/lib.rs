@@ -47,9 +47,10 @@ pub mod interval {
 /// Judges limits on operations and elections. `evaluation` judges all others in the same way, after it has analysed the
 /// faults.
 pub mod limit {
+    pub use loadgen_judge::limits::MAX_STALLED_SHARE;
     pub use loadgen_record::limit::{
-        CONTENDED_PERCENT, LATEST_MS, LimitReport, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Range,
-        Resource, Stall, own_load, without_majority,
+        CONTENDED_PERCENT, LATEST_MS, LimitReport, MIN_STALL_MS, PROBE_PERIOD, Range, Resource, Stall,
+        own_load, without_majority,
     };
 
     pub use crate::compat::limit::{

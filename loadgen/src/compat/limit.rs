@@ -16,7 +16,7 @@ use super::{
 
 /// Decides whether a limit holds for the whole range of a value, and whether for any part of it.
 pub fn decide(limit: &Limit, range: Range) -> (bool, bool) {
-    loadgen_record::limit::decide(&limit.to_inner(), range)
+    loadgen_judge::limits::decide(&limit.to_inner(), range)
 }
 
 /// The number of elections, including those that the same node won again.
@@ -77,7 +77,7 @@ impl Measured {
 
     /// Judges the limit. A run that `ended_early` has not shown that there was nothing to measure.
     pub fn report(self, limit: &Limit, ended_early: bool) -> LimitReport {
-        self.to_inner().report(&limit.to_inner(), ended_early)
+        loadgen_judge::limits::compare(&limit.to_inner(), self.to_inner(), ended_early)
     }
 }
 
@@ -90,7 +90,7 @@ pub struct Judged {
     pub not_judged: Vec<String>,
 }
 
-convert!(Judged = loadgen_record::limit::Judged { limits, not_judged });
+convert!(Judged = loadgen_run::limits::Judged { limits, not_judged });
 
 impl Judged {
     /// Judges the limits of the run in `folder`. Those that only measured delays break are undecided.
@@ -109,7 +109,7 @@ impl Judged {
             }
             inner.cluster.custom = stored.cluster.custom;
         }
-        loadgen_record::limit::Judged::of(folder, &inner, manifest).map(released)
+        loadgen_run::limits::Judged::of(folder, &inner, manifest).map(released)
     }
 
     /// Those that certainly do not hold.
@@ -151,15 +151,15 @@ impl FromIterator<Operation> for Population {
 /// The stalls of a run as a limit is measured without them: none, all, and also competition for the CPU and pauses of
 /// the load generator.
 #[derive(Debug)]
-pub struct Exclusions(loadgen_record::limit::Exclusions);
+pub struct Exclusions(loadgen_judge::limits::Exclusions);
 
 impl Exclusions {
     /// How many ways there are to measure a limit.
-    pub const COUNT: usize = loadgen_record::limit::Exclusions::COUNT;
+    pub const COUNT: usize = loadgen_judge::limits::Exclusions::COUNT;
 
     /// What the limits of a run with these stalls are judged without.
     pub fn of(stalls: &Stalls) -> Self {
-        Self(loadgen_record::limit::Exclusions::of(&stalls.to_inner()))
+        Self(loadgen_judge::limits::Exclusions::of(&stalls.to_inner()))
     }
 
     /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.

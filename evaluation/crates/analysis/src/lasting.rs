@@ -10,8 +10,6 @@ use loadgen_record::{
 };
 use loadgen_scenario::{OperationId, OutcomeKind};
 
-use crate::released;
-
 /// How much of the load is compared at most on each side, s.
 const COMPARED_S: f64 = 30.0;
 
@@ -27,7 +25,7 @@ pub(crate) fn beyond_set_tolerances(run: &RunDirectory) -> Vec<Unsteady> {
 /// Names the user's own requests that have ended beyond a default tolerance.
 pub fn warnings(run: &RunDirectory) -> Vec<String> {
     let pass = &run.scenario.pass;
-    let applies = |kind: OperationId| kind.built_in().is_none() && !released::has_first_definitions(run);
+    let applies = |kind: OperationId| kind.built_in().is_none() && !run.has_first_definitions();
     let found = compare(run, |kind| applies(kind).then_some(Tolerance::DEFAULT));
     let warnings = found.into_iter().filter_map(|Unsteady { state, subject, detail, .. }| {
         let (what, key) = match state {

@@ -15,7 +15,7 @@ pub mod knee;
 pub mod lasting;
 pub mod limit;
 pub mod load;
-mod pace;
+
 pub mod quantile_line;
 mod range_maximum;
 pub mod released;

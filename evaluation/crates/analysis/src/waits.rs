@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     EventKind, MachineMetric, MachineSample,
-    limit::{CONTENDED_PERCENT, Resource, Stalls},
+    limit::{Resource, Stalls, is_overloaded},
     quantity::time,
     statistics::milliseconds,
 };
@@ -316,7 +316,7 @@ impl<'a> Records<'a> {
             return Some((if is_own { Cause::NodeDisk } else { Cause::MachineDisk }, evidence));
         }
         let is_saturated = highest(MachineMetric::OwnCpuPercent) >= SATURATED_PERCENT
-            || highest(MachineMetric::CpuPressurePercent) >= CONTENDED_PERCENT;
+            || is_overloaded(highest(MachineMetric::CpuPressurePercent));
         (is_saturated || self.fitting_delay_ms(during).is_some()).then(|| {
             (
                 Cause::MachineCpu,
@@ -364,8 +364,7 @@ impl<'a> Records<'a> {
 
     /// Other programs kept the processors busy. That alone says nothing about how long anybody waited for one.
     fn contention(&self, during: (f64, f64)) -> Finding {
-        self.highest(MachineMetric::CpuPressurePercent, during)
-            .filter(|percent| *percent >= CONTENDED_PERCENT)?;
+        self.highest(MachineMetric::CpuPressurePercent, during).filter(|percent| is_overloaded(*percent))?;
         let late = time(self.fitting_delay_ms(during)?);
         Some((Cause::MachineCpu, format!("the probe's timer fired {late} late{}", self.processors(during))))
     }

@@ -13,7 +13,7 @@ use std::{
 };
 
 use clap::Args;
-use evaluation_analysis::findings::{checks, signature_of};
+use evaluation_analysis::findings::{checks, signature_of, violation};
 use evaluation_experiment::child;
 use evaluation_run::RunDirectory;
 use loadgen_record::properties::Property;
@@ -100,7 +100,8 @@ impl Parent {
             run.history.exchanges.standard.has_final_answer = true;
             checks::violations(&run, &[], &evaluation_check::run_all(&run))
         });
-        let is_suspect = found.iter().flatten().any(|one| !self.args.tolerated.contains(&one.signature()));
+        let is_suspect =
+            found.iter().flatten().any(|one| !self.args.tolerated.contains(&violation(one).signature()));
         *next = (!is_suspect).then(|| began + began.elapsed() * CHECK_PARTS);
         is_suspect
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use loadgen_judge::search::Spread;
 use loadgen_scenario::MemberInfo;
 use maud::{Markup, html};
 use serde::Serialize;
@@ -85,29 +86,20 @@ impl Coverage {
         self.0.iter().filter(|one| one.exercised == Some(false)).map(|one| &*one.label)
     }
 
-    /// The members on which no fault took effect.
-    fn missed(&self) -> Vec<&str> {
-        self.0.iter().filter(|one| one.decided.is_empty()).map(|one| &*one.label).collect()
-    }
-
     pub(crate) fn kinds(&self) -> BTreeSet<&'static str> {
         self.0.iter().flat_map(|one| one.faults.keys().copied()).collect()
     }
 
-    /// What is missing for a pass, and how many times as long a hunt would have to be for that. `others` counts
-    /// the types outside this table that took effect, such as those at calls.
-    pub(crate) fn gap(&self, others: usize) -> Option<(String, f64)> {
-        let (missed, kinds) = (self.missed(), self.kinds());
-        let tried = kinds.iter().filter(|kind| self.0.iter().any(|one| one.decided.contains(**kind))).count();
-        let text = match missed[..] {
-            [] if 2 * tried + others >= kinds.len() => return None,
-            [] => format!("only {tried} of {} types of faults took effect", kinds.len()),
-            _ => format!("no fault took effect on {}", missed.join(", ")),
-        };
-        // Later draws repeat earlier ones, so each missing type or member takes about twice the mean so far.
-        let for_kinds = kinds.len() as f64 / tried.max(1) as f64;
-        let for_members = 2.0 * self.0.len() as f64 / (self.0.len() - missed.len()).max(1) as f64;
-        Some((text, for_kinds.max(for_members)))
+    /// Its totals. `decided` has all types that took effect in a decided run, also outside this table.
+    pub(crate) fn spread(&self, decided: &BTreeSet<String>) -> Spread<'_> {
+        let kinds = self.kinds();
+        Spread {
+            members: self.0.len(),
+            missed: self.0.iter().filter(|one| one.decided.is_empty()).map(|one| &*one.label).collect(),
+            kinds: kinds.len(),
+            tried: kinds.iter().filter(|kind| self.0.iter().any(|one| one.decided.contains(**kind))).count(),
+            others: decided.iter().filter(|name| !kinds.contains(name.as_str())).count(),
+        }
     }
 
     pub(crate) fn html(&self) -> Markup {

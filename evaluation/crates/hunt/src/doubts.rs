@@ -99,6 +99,9 @@ impl Doubts {
 
     /// Adds a wrong answer or a crash of the run that tries isolation.
     pub(crate) fn add_of_isolation(&mut self, Finding { signature, text, .. }: &Finding) {
+        if self.0.iter().any(|one| one.is_of_isolation && one.signature == *signature) {
+            return;
+        }
         let text = format!(
             "{text}, in a run that tried isolated nodes; set node.network to hunt with or without them"
         );

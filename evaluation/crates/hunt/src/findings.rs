@@ -100,12 +100,15 @@ impl Findings {
     pub(crate) fn uncover(&self, outcome: &mut Outcome, faults: &[Fault]) {
         let is_accepted = |one: &Finding| self.reason(one, outcome, faults).is_some();
         let (mut accepted, doubts): (Vec<_>, _) = outcome.doubts.iter().cloned().partition(is_accepted);
+        let has_accepted = outcome.findings.iter().any(is_accepted);
+        if !accepted.is_empty() {
+            outcome.set_doubts(doubts);
+        }
         // Other outages still count as its consequences.
-        if outcome.findings.iter().any(is_accepted) {
+        if has_accepted {
             accepted.extend(outcome.consequences.extract_if(.., |one| one.is_anomaly || one.is_check));
         }
         outcome.findings.append(&mut accepted);
-        outcome.doubts = doubts;
     }
 
     /// Counts the findings of a run, which have cost `cost_s`. Returns those that are new and not accepted, with their indexes.

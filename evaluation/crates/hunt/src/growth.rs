@@ -63,16 +63,9 @@ impl Growth {
 pub(crate) struct Suspicion {
     #[serde(flatten)]
     growth: Growth,
-    /// Whether memory went on growing in a follow-up, and the scenario does not say how much is too much.
-    is_undecided: bool,
-}
-
-impl Suspicion {
-    /// Why the hunt is no pass. It is no failure, because a cache or a heap looks like a leak until it is full.
-    pub(crate) fn doubt(&self) -> Option<String> {
-        let remedy = "say what is too much with --limit 'memory < 500MB'";
-        self.is_undecided.then(|| format!("a node may leak memory; {remedy}"))
-    }
+    /// Whether memory went on growing in a follow-up, and the scenario does not say how much is too much. That is
+    /// no failure, because a cache or a heap looks like a leak until it is full.
+    pub(crate) is_undecided: bool,
 }
 
 impl fmt::Display for Suspicion {

@@ -5,16 +5,19 @@ use std::{collections::BTreeMap, path::PathBuf};
 use evaluation_analysis::{
     absences::Absences,
     assessment::{Assessment, assess},
-    findings::{self, Kind, Rule, Variant},
+    findings::{self, Kind},
 };
 use evaluation_run::{Operation, RunDirectory};
 pub(crate) use loadgen_judge::search::Found as Finding;
-use loadgen_judge::{excuses, search::Control, steady::Count};
+use loadgen_judge::{
+    excuses,
+    search::{self, Control, is_fault_error},
+    steady::Count,
+};
 use loadgen_record::{
     Event, EventKind,
     evidence::finding::MISSED,
     excused::Excused,
-    interruption::Cause,
     properties::{Property, Source},
     trials::{State, TrialRecord},
 };
@@ -49,6 +52,8 @@ pub(crate) struct Outcome {
     pub(crate) doubts: Vec<Finding>,
     /// Why the lack of findings means nothing.
     pub(crate) undecided: Option<String>,
+    /// The reason for that which is left without the doubts.
+    pub(crate) also_undecided: Option<String>,
     /// The start, and the trials.
     pub(crate) trials: Vec<TrialRecord>,
     /// How long the load has lasted.
@@ -91,10 +96,6 @@ impl Outcome {
         let those = |which: &dyn Fn(&findings::Finding) -> bool| {
             all.iter().filter(|one| which(one)).map(|one| Finding::of(one, &run.scenario)).collect()
         };
-        let is_open = |one: &findings::Finding| {
-            (one.kind == Kind::Undecided && (one.rule == Rule::Steady || one.violations > 0))
-                || (is_fault_error(one) && !run.problems.is_empty())
-        };
         let fast =
             run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
         let commands = run.properties.executions.iter().filter(|one| one.source == Source::Command);
@@ -105,7 +106,7 @@ impl Outcome {
         let mut outcome = Self {
             findings: those(&|one| one.is_failure() && !one.is_consequence(all)),
             consequences: those(&|one| one.is_failure() && one.is_consequence(all)),
-            doubts: those(&|one| one.doubt.is_some() || is_open(one)),
+
             trials: run.trials.clone(),
             load_s: run.end_s(),
             operations: assessment.total.offered + commands.count() as u64,
@@ -133,13 +134,15 @@ impl Outcome {
         let is_untouched = outcome.effective.is_empty() && !run.scenario.faults.is_empty();
         let untouched =
             is_untouched.then(|| outcome.fault_error.clone().unwrap_or("no fault took effect".to_owned()));
-        outcome.undecided = outcome
-            .doubts
-            .first()
-            .map(|one| one.text.clone())
-            .or_else(|| undecided(run, &assessment))
-            .or(untouched);
+        outcome.also_undecided = undecided(run, &assessment).or(untouched);
+        outcome.set_doubts(those(&|one| search::is_doubt(one, !run.problems.is_empty())));
         outcome
+    }
+
+    /// Replaces its doubts. The first one is why it is undecided.
+    pub(crate) fn set_doubts(&mut self, doubts: Vec<Finding>) {
+        self.undecided = doubts.first().map(|one| one.text.clone()).or_else(|| self.also_undecided.clone());
+        self.doubts = doubts;
     }
 
     fn count_fault(&mut self, run: &RunDirectory, assessment: &Assessment, index: usize) {
@@ -189,7 +192,8 @@ impl Outcome {
     /// What it shows as a control.
     pub(crate) fn as_control(&self) -> Control<'_> {
         Control {
-            found: self.findings.iter().chain(&self.consequences).chain(&self.doubts).collect(),
+            failures: self.findings.iter().chain(&self.consequences).collect(),
+            doubts: self.doubts.iter().collect(),
             errors: &self.errors,
             has_ended_steady: self.trials.iter().all(|one| one.state == State::Steady),
         }
@@ -207,18 +211,8 @@ impl Outcome {
     }
 }
 
-fn is_fault_error(finding: &findings::Finding) -> bool {
-    matches!(finding.variant, Some(Variant::Interruption(Cause::FaultFailed | Cause::NoTarget)))
-}
-
-/// A fault that has failed or touched nothing does not spoil the other trials of its run. It only counts for no coverage.
 fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
-    let reason = assessment.findings.iter().find_map(|finding| match (finding.kind, &finding.rule) {
-        _ if is_fault_error(finding) && !run.trials.is_empty() => None,
-        (Kind::Incomplete, _) => finding.evidence.first().cloned(),
-        (Kind::Undecided, Rule::Check(_) | Rule::Property(..)) => Some(finding.reason()),
-        _ => None,
-    });
+    let reason = assessment.findings.iter().find_map(|one| search::spoils_run(one, !run.trials.is_empty()));
     let is_idle = !run.scenario.runs_commands() && acknowledged_s(run).next().is_none();
     // The scenario may have turned off the limit on missing history.
     reason.or_else(|| run.history_flaw.clone()).or_else(|| is_idle.then(|| "no write succeeded".to_owned()))

@@ -48,7 +48,7 @@ pub(crate) enum Purpose {
     IsolationAgain,
     /// It repeats the trial of an accepted finding without the earlier fault for which that is accepted.
     Repeat,
-    /// It has no faults, and lasts until it has sent this many requests, or for this long if there are none.
+    /// It has no faults, and lasts until it has sent the requests that another run has sent in this time.
     Control(u64, Duration),
 }
 
@@ -260,8 +260,10 @@ impl Planner {
             survived.map(|(_, number)| number).filter(|number| !run.survived.contains(number)),
         ));
         if let Purpose::Control(requests, length) = run.purpose {
-            let is_due = if requests > 0 {
-                status.operations < requests
+            // A closed loop sends as many in that time. An open one may shed some, and never get there.
+            let is_counted = requests > 0 && run.plan.scenario.load.arrival != Arrival::Closed;
+            let is_due = if is_counted {
+                status.operations < requests && status.elapsed_s < 2.0 * length.as_secs_f64()
             } else {
                 status.elapsed_s < length.as_secs_f64()
             };

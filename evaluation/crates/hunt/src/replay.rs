@@ -8,10 +8,11 @@ use std::{
 };
 
 use clap::Args;
-use evaluation_analysis::verdict::Verdict;
+
 use evaluation_experiment::search::{LEAST, Runs, parse_limit};
 use evaluation_report::terminal::Detail;
 use evaluation_run::escape;
+use loadgen_judge::search;
 use loadgen_record::quantity::counted;
 use loadgen_scenario::{Fault, Reproduces, Scenario};
 use serde::Serialize;
@@ -98,19 +99,10 @@ pub fn replay(mut args: ReplayArgs, detail: Detail) -> Result<ExitCode, HuntErro
     let pool = Pool::new(&args.common.run)?;
     pool.block_on(replay.run(&args, &scenario, &Findings::new(hunt.accept), &pool))?;
     let Replay { passed, needed, undecided, .. } = replay;
-    let (verdict, reason) = match &replay.signature {
-        Some(signature) => (Verdict::Fail, Some(signature.clone())),
-        None if replay.doubt.is_some() => (Verdict::Inconclusive, replay.doubt.clone()),
-        None if passed >= needed => (Verdict::Pass, None),
-        None if pool.is_interrupted.get() => (Verdict::Inconclusive, Some(STOPPED.to_owned())),
-        None if replay.is_futile() => {
-            (Verdict::Inconclusive, Some(format!("{undecided} runs were undecided")))
-        }
-        None => (
-            Verdict::Inconclusive,
-            Some(format!("only {passed} of {needed} runs were made; raise --time-limit")),
-        ),
-    };
+    let stopped = pool.is_interrupted.get().then(|| STOPPED.to_owned());
+    let given_up = stopped.or_else(|| replay.is_futile().then(|| format!("{undecided} runs were undecided")));
+    let (failure, doubt) = (replay.signature.as_deref(), replay.doubt.as_deref());
+    let (verdict, reason) = search::Replay { failure, doubt, passed, needed, given_up }.verdict();
     let success = format!("the finding did not occur in {}", counted(passed.into(), "run"));
     let failure = replay.folder.as_deref().zip(replay.signature.as_deref());
     Conclusion { verdict, reason, success, failure, cases: Vec::new() }.print(

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use loadgen_judge::search::control_for_exits;
 use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{
     Fault, Inventory,
@@ -37,6 +38,8 @@ pub(crate) struct Search {
     members: Option<Members>,
     /// The accepted findings whose trials were repeated alone.
     repeated: BTreeSet<(String, BTreeSet<Trigger>)>,
+    /// Whether excused exits have had their control.
+    has_controlled_exits: bool,
     /// When the system first worked, s. Building and pulling images is no part of the time limit.
     pub(crate) ready_s: Option<f64>,
 }
@@ -67,6 +70,7 @@ impl Search {
             inventory,
             members: None,
             repeated: BTreeSet::new(),
+            has_controlled_exits: false,
             ready_s: None,
         };
         search.choose_faults(!search.inventory.has_project())?;
@@ -182,7 +186,7 @@ impl Search {
     /// Counts a run. Returns whether it was decided, and its new findings with their indexes.
     pub(crate) fn add(&mut self, run: &mut Run, outcome: &mut Outcome) -> (bool, Vec<(usize, Finding)>) {
         let left = self.left();
-        let Self { planner, summary, repeated, .. } = self;
+        let Self { planner, summary, repeated, has_controlled_exits, .. } = self;
         // The run may have ended before a trial that it had been given.
         run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
         planner.learn(run, Some(outcome));
@@ -217,6 +221,17 @@ impl Search {
                 };
                 planner.queue.push_front((Purpose::Repeat, plan));
             }
+        }
+        // Faults follow one another so closely that they would excuse every exit, whatever its cause.
+        if let Some(length) = control_for_exits(&outcome.excused, Duration::from_secs_f64(outcome.load_s))
+            && !planner.known.base.cluster.is_running()
+            && !std::mem::replace(has_controlled_exits, true)
+        {
+            let purpose = Purpose::Control(0, length.min(planner.known.settings.time_limit / 4));
+            planner.queue.push_back((
+                purpose,
+                Plan { trials: [].into(), length: Some(Duration::ZERO), ..run.plan.clone() },
+            ));
         }
         // If the hunt goes on, it has to know which call to keep away from.
         let failed = outcome.findings.first().and_then(|finding| outcome.trial_of(finding, &run.faults));

@@ -8,7 +8,7 @@ use std::{
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
-use loadgen_judge::excuses;
+use loadgen_judge::{excuses, search::Hunt};
 use loadgen_record::{
     excused::Excused,
     properties::{Source, Status},
@@ -33,9 +33,6 @@ const LISTED: usize = 3;
 const UNREACHED: usize = 20;
 /// How many faults of a finding are.
 const FAULTS: usize = 10;
-const ONLY_LIMITS: &str = "the scenario's only checks are limits, which a hunt drops because faults break them; replace them \
-                           with answers of type = \"violation\", or add a [check]";
-
 /// The runs of a search, without those that shrink a finding.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Summary {
@@ -127,34 +124,20 @@ impl Summary {
 
     /// The verdict, and the reason if it is no pass.
     pub(crate) fn verdict(&self) -> (Verdict, Option<String>) {
-        if let count @ 1.. = self.findings.failures().count() as u64 {
-            return (
-                Verdict::Fail,
-                Some(format!("{} in {}", counted(count, "finding"), counted(self.runs, "run"))),
-            );
-        }
-        let others =
-            self.decided.iter().filter(|name| !self.coverage.kinds().contains(name.as_str())).count();
-        let gap = self.coverage.gap(others).map(|(what, factor)| {
-            format!("{what}; raise --time-limit to about {}m", (self.seconds * factor / 60.0).ceil())
-        });
-        let untested = self.properties.unanswered();
-        let untested = untested
-            .map(|name| format!("{name} never succeeded, so its rule was not tested; see `evaluation try`"));
-        let doubt = match self.runs {
-            _ if self.interrupted.is_some() => self.interrupted.clone(),
-            _ if let Some(doubt) = self.doubts.first_open() => Some(doubt.text.clone()),
-            0 => Some("no run ended in time; raise --time-limit".to_owned()),
-            _ if self.has_dropped_checks && self.properties.examined_by().next().is_none() => {
-                Some(ONLY_LIMITS.to_owned())
-            }
-            _ if self.decided.is_empty() => Some("no fault took effect in a decided run".to_owned()),
-            runs if 2 * self.undecided > runs => {
-                Some(format!("{} of {runs} runs were undecided", self.undecided))
-            }
-            _ => gap.or(untested).or_else(|| self.growth.as_ref()?.doubt()),
+        let hunt = Hunt {
+            seconds: self.seconds,
+            runs: self.runs,
+            undecided: self.undecided,
+            failures: self.findings.failures().count() as u64,
+            interrupted: self.interrupted.as_deref(),
+            open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
+            checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
+            has_faults: !self.decided.is_empty(),
+            spread: self.coverage.spread(&self.decided),
+            unanswered: self.properties.unanswered(),
+            may_leak: self.growth.as_ref().is_some_and(|growth| growth.is_undecided),
         };
-        (Verdict::of(false, doubt.is_some()), doubt)
+        hunt.verdict()
     }
 
     /// What a pass means, and what it covers.

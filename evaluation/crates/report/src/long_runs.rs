@@ -8,7 +8,8 @@ use evaluation_analysis::{
 };
 use evaluation_run::RunDirectory;
 use evaluation_synthetic::load_test::LoadTest;
-use loadgen_record::{Manifest, file as recorded, limit::Judged, table::Storage};
+use loadgen_record::{Manifest, file as recorded, table::Storage};
+use loadgen_run::limits::Judged;
 
 use crate::{file, write};
 

@@ -5,14 +5,20 @@ use std::{
     path::Path,
 };
 
-use loadgen_record::{EventKind, MAX_NODES, interruption::Cause, problems::Symptom};
+use loadgen_record::{
+    EventKind, MAX_NODES,
+    exits::{self, Exited, Status},
+    interruption::Cause,
+    legacy,
+    problems::Symptom,
+};
 use loadgen_scenario::{custom::Secrets, fault::FaultKind};
 
 use crate::{
     LogLine, RunDirectory,
     log::is_plain,
     message::{Message, Severity},
-    quotes::timed_lines,
+    quotes::{lines_of, timed_lines},
 };
 
 /// How many lines before an exit are searched. A dump of all threads is long.
@@ -47,26 +53,39 @@ pub(crate) fn read(folder: &Path, run: &RunDirectory) -> BTreeMap<u64, Exit> {
         noticed.extend(found.filter_map(|one| Some((one.member?, one.at_s))));
     }
     let exits = noticed.into_iter().take(MAX_NODES).filter_map(|(id, noticed_s)| {
-        let lines = last_lines(folder, run, id, noticed_s.unwrap_or(f64::INFINITY))?;
+        let node = run.manifest.nodes.iter().find(|node| node.id == id).and_then(|node| node.log.clone());
+        let log = node
+            .or_else(|| Some(format!("nodes/{}/log.txt", run.member_name(id))))
+            .filter(|path| is_plain(path))?;
+        let log = Path::new(&log);
+        let lines = last_lines(folder, log, run, id, noticed_s.unwrap_or(f64::INFINITY))?;
+        let exits = if legacy::is_up_to_0_1_5(&run.manifest) {
+            Vec::from_iter(lines.iter().filter_map(|line| legacy::exit(&line.text)))
+        } else {
+            let recorded = lines_of(folder, &log.with_file_name(exits::FILE)).take(MAX_LINES);
+            recorded.filter_map(|(_, line)| serde_json::from_str(&line).ok()).collect()
+        };
         // The log of a container has no exit status. An error from long before the exit does not explain it.
         let is_recent = noticed_s.zip(lines.last()).is_none_or(|(at_s, last)| at_s - last.at_s <= SHUTDOWN_S);
         let has_exited = is_recent && (crashed.contains(&id) || run.manifest.containers.is_some());
-        Some((id, explain(&lines, has_exited)?))
+        Some((id, explain(&lines, &exits, has_exited)?))
     });
     exits.collect()
 }
 
 /// What a member logged since a fault last ended it, and before a later heal started it again.
-fn last_lines(folder: &Path, run: &RunDirectory, id: u64, noticed_s: f64) -> Option<Vec<LogLine>> {
+fn last_lines(
+    folder: &Path,
+    log: &Path,
+    run: &RunDirectory,
+    id: u64,
+    noticed_s: f64,
+) -> Option<Vec<LogLine>> {
     let began = humantime::parse_rfc3339(run.manifest.load_began.as_deref()?).ok()?;
-    let node = run.manifest.nodes.iter().find(|node| node.id == id).and_then(|node| node.log.clone());
-    let path = node
-        .or_else(|| Some(format!("nodes/{}/log.txt", run.member_name(id))))
-        .filter(|path| is_plain(path))?;
     let events = |kind| run.events.iter().filter(move |event| event.node == id && event.event == kind);
     let until_s = events(EventKind::Heal).map(|heal| heal.invoked_s).find(|at_s| *at_s > noticed_s);
     let mut lines = VecDeque::new();
-    for line in timed_lines(folder, Path::new(&path), id, began) {
+    for line in timed_lines(folder, log, id, began) {
         if until_s.is_some_and(|until_s| line.at_s > until_s) {
             break;
         }
@@ -88,13 +107,10 @@ fn last_lines(folder: &Path, run: &RunDirectory, id: u64, noticed_s: f64) -> Opt
     )
 }
 
-/// `exit code 1` or `signal 11`, if a supervisor logs the end of its process with this line.
-fn status(line: &LogLine) -> Option<&str> {
-    line.text.split_once(" exited with ").filter(|(program, _)| !program.contains(' ')).map(|(_, how)| how)
-}
-
 /// Unless it `has_exited`, a member may only be slow, and its errors harmless.
-fn explain(lines: &[LogLine], has_exited: bool) -> Option<Exit> {
+fn explain(lines: &[LogLine], exits: &[Exited], has_exited: bool) -> Option<Exit> {
+    let status =
+        |line: &LogLine| exits.iter().find(|exit| line.text.ends_with(&exit.line)).map(|exit| exit.status);
     let (last, earlier) = lines.split_last()?;
     let lines = &lines[earlier.iter().rposition(|line| status(line).is_some()).map_or(0, |at| at + 1)..];
     let status = status(last);
@@ -106,7 +122,7 @@ fn explain(lines: &[LogLine], has_exited: bool) -> Option<Exit> {
             .filter(|(_, one)| one.severity >= least)
             .map(|(at, one)| (from + at, one))
     };
-    let is_deliberate = status.map_or(has_exited, |status| status.contains("code"));
+    let is_deliberate = status.map_or(has_exited, |status| matches!(status, Status::Code(_)));
     let least = if is_deliberate { Severity::Trouble } else { Severity::Fatal };
     let last_words = || {
         within(AT_ONCE_S, Severity::Routine).filter(|(at, one)| {
@@ -117,7 +133,7 @@ fn explain(lines: &[LogLine], has_exited: bool) -> Option<Exit> {
     };
     let (at, cause) =
         within(AT_ONCE_S, least).or_else(|| within(SHUTDOWN_S, least)).or_else(last_words).or_else(|| {
-            let text = status?.to_owned();
+            let text = status?.to_string();
             Some((own.len(), Message { gist: text.clone(), text, severity: Severity::Fatal }))
         })?;
     let quoted = &lines[at.saturating_sub(CONTEXT)..lines.len().min(at + CONTEXT)];
@@ -141,7 +157,8 @@ mod tests {
         ] {
             let lines =
                 Vec::from_iter(log.iter().map(|&(at_s, text)| LogLine { at_s, node: 1, text: text.into() }));
-            assert_eq!(explain(&lines, false).map(|exit| exit.cause.gist).as_deref(), cause);
+            let exits = Vec::from_iter(log.iter().filter_map(|(_, text)| legacy::exit(text)));
+            assert_eq!(explain(&lines, &exits, false).map(|exit| exit.cause.gist).as_deref(), cause);
         }
     }
 }

@@ -441,12 +441,20 @@ impl RunDirectory {
         own.find_map(|one| one.service.clone()).unwrap_or_else(|| self.evidence.name(id))
     }
 
+    /// Whether 0.1.5 or an earlier release recorded it. It keeps the `elect_ms` and the `goodput` that its users have stored.
+    pub fn has_first_definitions(&self) -> bool {
+        legacy::is_up_to_0_1_5(&self.manifest)
+    }
+
+    /// What it has recorded, without the operations.
+    pub fn recordings(&self) -> Recordings<'_> {
+        let Self { scenario, manifest, machine, nodes, events, .. } = self;
+        Recordings { scenario, manifest, machine, nodes, events, operations: &[], end_s: self.end_s() }
+    }
+
     /// The times in which the machine itself stalled.
     pub fn stalls(&self) -> Stalls {
-        let Self { scenario, manifest, machine, nodes, events, .. } = self;
-        let recordings =
-            Recordings { scenario, manifest, machine, nodes, events, operations: &[], end_s: self.end_s() };
-        let find = || Stalls::by_rules(recordings, self.rows(), self.has_earlier_rules);
+        let find = || Stalls::by_rules(self.recordings(), self.rows(), self.has_earlier_rules);
         self.history.spilled.as_ref().map_or_else(find, |spilled| spilled.stalls.get_or_init(find).clone())
     }
 

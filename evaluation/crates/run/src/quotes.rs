@@ -137,7 +137,7 @@ pub(crate) fn timed_lines(
 }
 
 /// The lines of a file, each with the offset of its end. None if it cannot be read, which the report says elsewhere.
-fn lines_of(folder: &Path, path: &Path) -> impl Iterator<Item = (u64, String)> + use<> {
+pub(crate) fn lines_of(folder: &Path, path: &Path) -> impl Iterator<Item = (u64, String)> + use<> {
     let mut file = untrusted::open_inside(folder, path).ok().map(|file| BufReader::new(file.take(MAX_READ)));
     let mut end = 0;
     std::iter::from_fn(move || {

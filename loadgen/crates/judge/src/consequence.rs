@@ -20,6 +20,8 @@ impl Finding {
     fn explains(&self, other: &Self) -> bool {
         let is_down = self.unavailability() == Some(0);
         match (other.kind, &other.rule) {
+            // A control may still show that it needs no fault.
+            _ if matches!(self.variant, Some(Variant::Slow(_))) => false,
             (_, Rule::NoCrash | Rule::Restarts) => {
                 is_down && other.members.is_empty() && !self.members.is_empty()
             }
@@ -104,6 +106,15 @@ mod tests {
             assert_eq!(one.is_consequence(&all), at >= 5, "{one:?}");
             assert!(!one.is_consequence(std::slice::from_ref(one)), "{one:?}");
         }
+    }
+
+    #[test]
+    fn a_slow_request_explains_no_other_failure() {
+        let steady =
+            |variant| Finding { variant: Some(variant), ..of(Kind::NotRecovered, Rule::Steady, None) };
+        let backlog = of(Kind::WrongAnswer, Rule::Property(Source::Check, Modality::Eventually), None);
+        assert!(backlog.is_consequence(&[steady(Variant::Request("order".into()))]));
+        assert!(!backlog.is_consequence(&[steady(Variant::Slow("order".into()))]));
     }
 
     #[test]

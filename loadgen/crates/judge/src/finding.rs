@@ -204,6 +204,7 @@ pub struct Doubt {
 
 /// A reason why a run does not pass.
 #[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
 pub struct Finding {
     /// What was found.
     pub kind: Kind,
@@ -237,7 +238,7 @@ pub struct Finding {
 
 impl Finding {
     /// One of which nothing else is known.
-    pub fn new(kind: Kind, rule: Rule, text: String) -> Self {
+    pub(crate) fn new(kind: Kind, rule: Rule, text: String) -> Self {
         Self {
             kind,
             rule,

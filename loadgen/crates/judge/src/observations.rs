@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 
 use loadgen_record::{
-    Event, EventKind, MachineSample,
+    Event, EventKind, MachineSample, Operation,
     evidence::Evidence,
     excused::Excused,
     interruption::Interruption,
+    limit::{LimitReport, Stalls},
     problems::NodeProblem,
     properties::Property,
+    table::Rows,
     trials::{TrialRecord, Unsteady},
 };
-use loadgen_scenario::Scenario;
+use loadgen_scenario::{HistoryCheck, OperationId, Scenario};
 
-use crate::{Finding, Member};
+use crate::Member;
 
 /// The rules that apply. A run keeps those of the release that recorded it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +35,8 @@ pub struct InjectedFault {
     pub index: usize,
     /// When it was requested, s.
     pub asked_s: f64,
+    /// When it was healed, s.
+    pub healed_s: Option<f64>,
     /// `kill of n1`.
     pub name: String,
 }
@@ -46,6 +50,71 @@ pub struct LastWords {
     pub gist: String,
     /// When it was logged, s.
     pub at_s: f64,
+}
+
+/// What a checker has found wrong with the history.
+#[derive(Debug, Clone)]
+pub struct Violation {
+    /// The checker.
+    pub check: HistoryCheck,
+    /// The name of the anomaly, if it tells several apart.
+    pub anomaly: Option<&'static str>,
+    /// How many violations it has counted in all.
+    pub count: u64,
+    /// The members that gave the wrong answers, as far as they are known.
+    pub members: Vec<Member>,
+    /// When they did, s.
+    pub span_s: Option<(f64, f64)>,
+    /// The number of the nearest fault.
+    pub fault: Option<usize>,
+    /// Counter-examples.
+    pub evidence: Vec<String>,
+    /// It in a sentence.
+    pub text: String,
+    /// It in one line.
+    pub title: Option<String>,
+}
+
+/// A time after the warm-up in which almost no request succeeded.
+#[derive(Debug, Clone, Copy)]
+pub struct Silence {
+    /// The kind of request; `None` for all together.
+    pub operation: Option<OperationId>,
+    /// When it began and ended, s.
+    pub span_s: (f64, f64),
+    /// The lower quartile of the latencies of such requests, s.
+    pub usual_s: f64,
+}
+
+impl Silence {
+    /// The resolution of its times, s.
+    pub const SLOT_S: f64 = 0.5;
+}
+
+/// The requests of one kind that have failed in the same way.
+#[derive(Debug, Clone, Copy)]
+pub struct Errors<'a> {
+    /// Their kind.
+    pub operation: OperationId,
+    /// What their errors have in common.
+    pub message: &'a str,
+    /// One of those, word for word.
+    pub example: &'a str,
+    /// How many there were.
+    pub count: u64,
+    /// When the first and the last ended, s.
+    pub span_s: (f64, f64),
+}
+
+/// A steady growth of a node's file descriptors.
+#[derive(Debug, Clone)]
+pub struct Leak {
+    /// The ID of the node.
+    pub node: u64,
+    /// When it was first and last measured, s.
+    pub span_s: (f64, f64),
+    /// The growth in words.
+    pub text: String,
 }
 
 /// The facts of a run. A caller that knows fewer of them gets fewer findings.
@@ -78,8 +147,6 @@ pub struct Observations<'a> {
     pub trials: &'a [TrialRecord],
     /// All that did not work after the last trial, or after the last heal of a run without trials.
     pub unsteady: Vec<Unsteady>,
-    /// Of the requests that timed out then, those that were prompt just before the trial.
-    pub prompt_before: Vec<String>,
     /// The user's own rules.
     pub properties: &'a [Property],
     /// The gist of the panic with which some lines of a log begin.
@@ -88,8 +155,28 @@ pub struct Observations<'a> {
     pub excused: &'a [Excused],
     /// The samples of the machine.
     pub machine: &'a [MachineSample],
-    /// What checkers, limits and the analysis of the load have found.
-    pub measured: Vec<Finding>,
+    /// Its stalls.
+    pub stalls: Stalls,
+    /// For how long the run itself stood still at most, s.
+    pub stood_still_s: f64,
+    /// The requests of the load, in order of their due times.
+    pub operations: Rows<'a, Operation>,
+    /// Their errors, the most frequent first.
+    pub errors: Vec<Errors<'a>>,
+    /// When they got almost no answer.
+    pub silences: Vec<Silence>,
+    /// The fault after which they were never answered again, and when it took effect, s.
+    pub unrecovered: Option<(usize, f64)>,
+    /// What the checkers have found.
+    pub violations: Vec<Violation>,
+    /// The required checks that could not see everything, and why.
+    pub open_checks: Vec<(HistoryCheck, &'a str)>,
+    /// The limits, written and implied.
+    pub limits: &'a [LimitReport],
+    /// The texts of those for which no request was due.
+    pub unasked_limits: Vec<&'a str>,
+    /// The leaks.
+    pub leaks: Vec<Leak>,
 }
 
 impl<'a> Observations<'a> {
@@ -99,7 +186,10 @@ impl<'a> Observations<'a> {
         for event in events.iter().filter(|event| event.event == EventKind::Fault) {
             if let Some(index) = event.fault.filter(|index| faults.iter().all(|one| one.index != *index)) {
                 let name = format!("{} of {}", event.detail, evidence.name(event.node));
-                faults.push(InjectedFault { index, asked_s: event.invoked_s, name });
+                let heals =
+                    events.iter().filter(|one| one.event == EventKind::Heal && one.fault == event.fault);
+                let healed_s = heals.map(|heal| heal.completed_s).reduce(f64::max);
+                faults.push(InjectedFault { index, asked_s: event.invoked_s, healed_s, name });
             }
         }
         Self {
@@ -117,12 +207,22 @@ impl<'a> Observations<'a> {
             last_words: BTreeMap::new(),
             trials: &[],
             unsteady: Vec::new(),
-            prompt_before: Vec::new(),
+
             properties: &[],
             panic_in: |_| None,
             excused: &[],
             machine: &[],
-            measured: Vec::new(),
+            stalls: Stalls::default(),
+            stood_still_s: 0.0,
+            operations: Rows::from(&[][..]),
+            errors: Vec::new(),
+            silences: Vec::new(),
+            unrecovered: None,
+            violations: Vec::new(),
+            open_checks: Vec::new(),
+            limits: &[],
+            unasked_limits: Vec::new(),
+            leaks: Vec::new(),
         }
     }
 

@@ -50,12 +50,12 @@ impl Row for Excused {
 }
 
 impl Excused {
-    /// Counts it among these. Its detail is cut to what can be read back.
+    /// Counts it among these.
     pub fn add_to(self, all: &mut Vec<Self>) {
         let key = |one: &Self| (one.excuse.clone(), one.source, one.subject.clone(), one.node);
         match all.iter_mut().find(|other| key(other) == key(&self)) {
             Some(earlier) => earlier.count += self.count,
-            None => all.push(Self { detail: self.detail.chars().take(MAX_DETAIL).collect(), ..self }),
+            None => all.push(self),
         }
     }
 
@@ -72,6 +72,12 @@ impl Excused {
     /// # Errors
     /// If the file cannot be written.
     pub fn write(run: &Path, all: &[Self]) -> Result<(), RecordError> {
-        rows::write_optional(&run.join(FILE), all)
+        // A secret that is cut in two would no longer be recognised.
+        let secrets = crate::redaction::secrets(run);
+        let cut = |one: &Self| Self {
+            detail: secrets.redact(&one.detail).chars().take(MAX_DETAIL).collect(),
+            ..one.clone()
+        };
+        rows::write_optional(&run.join(FILE), &Vec::from_iter(all.iter().map(cut)))
     }
 }

@@ -1,8 +1,9 @@
-//! Releases up to 0.1.3 recorded some facts only in messages. This is the one place that parses them, so the words here
+//! Earlier releases recorded some facts only in messages. This is the one place that parses them, so the words here
 //! are those releases' words, and must not follow today's.
 
 use crate::{
     Manifest,
+    exits::{Exited, Status},
     interruption::{Cause, Interruption},
     problems::NodeProblem,
     process_name,
@@ -30,6 +31,17 @@ pub fn has_only_node_numbers(manifest: &Manifest) -> bool {
 pub fn is_up_to_0_1_5(manifest: &Manifest) -> bool {
     let patch = manifest.version.strip_prefix("0.1.").and_then(|patch| patch.parse::<u32>().ok());
     patch.is_some_and(|patch| patch <= 5)
+}
+
+/// The exit that a line of a node's log reports. Releases up to 0.1.5 wrote no `log.exits`.
+pub fn exit(line: &str) -> Option<Exited> {
+    let (_, how) = line.split_once(" exited with ").filter(|(program, _)| !program.contains(' '))?;
+    let status = match how.rsplit_once(' ')? {
+        ("exit code", code) => Status::Code(code.parse().ok()?),
+        ("signal", signal) => Status::Signal(signal.parse().ok()?),
+        _ => return None,
+    };
+    Some(Exited { line: line.to_owned(), status })
 }
 
 /// Leaves only the evidence in the detail of a crash, which began with the node's name.

@@ -12,6 +12,7 @@ mod count;
 mod events;
 pub mod evidence;
 pub mod excused;
+pub mod exits;
 pub mod file_operations;
 pub mod formats;
 mod history;

@@ -17,6 +17,7 @@ mod folder;
 mod gather;
 pub mod injection;
 mod journal;
+pub mod limits;
 pub mod live;
 mod loading;
 mod machine;

@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use loadgen_record::limit::CONTENDED_PERCENT;
+use loadgen_record::limit::is_overloaded;
 use tokio::time::Instant;
 
 /// The pause between two looks at the system.
@@ -25,7 +25,7 @@ impl Deadline {
         let elapsed = self.began.elapsed();
         if let Some(before) = self.waited.take_if(|_| elapsed >= self.limit)
             && let Some(now) = cpu_wait()
-            && 100.0 * now.saturating_sub(before).div_duration_f64(elapsed) >= CONTENDED_PERCENT
+            && is_overloaded(100.0 * now.saturating_sub(before).div_duration_f64(elapsed))
         {
             self.limit *= 2;
         }

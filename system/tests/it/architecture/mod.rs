@@ -1,6 +1,7 @@
 //! What Cargo does not check about the structure: sibling modules do not import each other in a cycle, and some crates
 //! never come to depend on others.
 
+mod judge;
 mod modules;
 
 use std::{
@@ -90,27 +91,6 @@ fn the_general_crates_of_the_platform_do_not_know_the_photo_system() {
         let mut of_veil = dependencies_of(&format!("loadgen-{name}"));
         of_veil.retain(|used| used.contains("veil") || used == "stego");
         assert_eq!(Vec::from_iter(of_veil), ["veil-env", "veil-types"], "loadgen-{name}");
-    }
-}
-
-/// The Rust files in a folder, with their texts.
-fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let files = paths.flat_map(|path| match path.is_dir() {
-        true => sources(&path),
-        false => Vec::from_iter(fs::read_to_string(&path).ok().map(|text| (path, text))),
-    });
-    files.filter(|(path, _)| path.extension().is_some_and(|extension| extension == "rs")).collect()
-}
-
-#[test]
-fn the_judge_does_no_io() {
-    let (folder, dependencies) = &crates()["loadgen-judge"];
-    assert_eq!(dependencies, &["loadgen-cluster", "loadgen-record", "loadgen-scenario", "serde"]);
-    for (path, text) in sources(&folder.join("src")) {
-        let found =
-            ["fs::", "::read(", "::write(", "Instant", "SystemTime", "env::"].map(|word| text.contains(word));
-        assert_eq!(found, [false; 6], "{}", path.display());
     }
 }
 

@@ -14,6 +14,7 @@ mod stretch;
 mod sweep;
 
 use evaluation_run::{Operation, RunDirectory};
+pub(crate) use loadgen_judge::excuses::DECIDING_S;
 use loadgen_record::table::Table;
 use loadgen_scenario::OutcomeKind;
 
@@ -48,6 +49,3 @@ pub(crate) fn demand(run: &RunDirectory) -> impl Fn(&Operation) -> Demand {
         Demand { due_s, end_s, answered: operation.outcome == OutcomeKind::Ok && end_s <= seen_s }
     }
 }
-
-/// Service counts as not recovered only if users sent requests for at least this time, s.
-pub(crate) const DECIDING_S: f64 = 3.0;

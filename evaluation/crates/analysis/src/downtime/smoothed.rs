@@ -9,7 +9,7 @@ use loadgen_scenario::{OperationId, OutcomeKind};
 use super::{Demand, Sweep};
 
 /// The resolution, s.
-pub(crate) const SLOT_S: f64 = 0.5;
+pub(crate) const SLOT_S: f64 = loadgen_judge::Silence::SLOT_S;
 /// A slot is unanswered if its answers are this many times fewer than usual, and than the requests that fail or wait.
 const TIMES_FEWER: i64 = 10;
 /// If nobody asks for more slots than this, the service may have been back.

@@ -138,7 +138,7 @@ fn figures(
     let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
     let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
     let start = noticed_s(service, fault, seen_s, &quiet)
-        .filter(|_| !crate::released::has_first_definitions(run))
+        .filter(|_| !run.has_first_definitions())
         .unwrap_or(fault.injected_s);
     let limit_s = limit_s.max(start);
 

@@ -12,7 +12,7 @@ use super::{occurrence::Occurrence, tenures::Tenures};
 pub(super) fn narrowed(run: &RunDirectory, tenures: &Tenures) -> Vec<Occurrence> {
     let mut all = Occurrence::all(&run.events);
     // Runs of earlier releases keep the confirmation.
-    for fault in all.iter_mut().filter(|_| !crate::released::has_first_definitions(run)) {
+    for fault in all.iter_mut().filter(|_| !run.has_first_definitions()) {
         let commands = run.evidence.of(fault.index).iter().filter(|row| row.what == COMMAND_MS);
         let command_ms = commands.filter_map(|row| row.amount).fold(0.0, f64::max);
         fault.latest_s = fault.latest_s.max(fault.asked_s + command_ms / 1e3);

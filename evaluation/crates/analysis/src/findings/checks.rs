@@ -1,17 +1,16 @@
-//! The findings of the checks.
+//! Puts what the checkers have found into words.
 
 use std::collections::BTreeSet;
 
 use evaluation_check::{CheckReport, CheckResult, Located, diagnosed};
 use evaluation_run::RunDirectory;
-use loadgen_judge::{HEADLINE_WIDTH, rules::kind_of_violation};
+use loadgen_judge::{HEADLINE_WIDTH, Member, Violation};
 use loadgen_record::{
     Readback, process_name,
     quantity::{counted, thousands},
 };
 use loadgen_scenario::HistoryCheck;
 
-use super::{Finding, Kind, Rule, Variant, member};
 use crate::{
     anomalies::{Episode, episodes, node_label},
     failover::Failover,
@@ -20,39 +19,36 @@ use crate::{
 /// How many counter-examples of an anomaly are its evidence.
 const MAX_EXAMPLES: usize = 3;
 
-/// A finding for each check that has failed; for `consistency`, one for each name of an anomaly.
-pub fn violations(run: &RunDirectory, failovers: &[Failover], checks: &[CheckReport]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// One for each check that has failed; for `consistency`, one for each name of an anomaly.
+pub fn violations(run: &RunDirectory, failovers: &[Failover], checks: &[CheckReport]) -> Vec<Violation> {
+    let mut all = Vec::new();
     for report in checks {
-        let CheckResult::Fail { violations, examples } = &report.result else { continue };
+        let &CheckResult::Fail { violations: count, ref examples } = &report.result else { continue };
         let check = report.check;
-        let mut found = if check == HistoryCheck::Consistency {
-            anomalies(run, failovers, *violations)
-        } else {
-            Vec::new()
-        };
+        let mut found =
+            if check == HistoryCheck::Consistency { anomalies(run, failovers, count) } else { Vec::new() };
         if found.is_empty() {
-            let kind = kind_of_violation(check);
             let text = report.symptom().to_owned();
             let first = examples.first().and_then(|example| example.lines().next()).unwrap_or(&text);
-            let title = Some(format!("{} of {}: {first}", counted(*violations, "violation"), check.name()));
-            found.push(Finding {
-                title,
+            found.push(Violation {
+                title: Some(format!("{} of {}: {first}", counted(count, "violation"), check.name())),
                 evidence: examples.clone(),
-                ..Finding::new(kind, Rule::Check(check), text)
+                check,
+                count,
+                text,
+                anomaly: None,
+                members: Vec::new(),
+                span_s: None,
+                fault: None,
             });
         }
-        for mut finding in found {
-            finding.violations = *violations;
-            finding.text += &format!(" (check {}: {})", check.name(), counted(*violations, "violation"));
-            findings.push(finding);
-        }
+        all.extend(found.into_iter().map(|one| Violation { count, ..one }));
     }
-    findings
+    all
 }
 
 /// In the order of their largest episodes.
-fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec<Finding> {
+fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec<Violation> {
     if diagnosed(run).is_empty() {
         return Vec::new();
     }
@@ -74,7 +70,7 @@ fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec
 }
 
 /// Says who gave the wrong answers of these episodes, and when.
-fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>], total: u64) {
+fn attribute(run: &RunDirectory, finding: &mut Violation, episodes: &[&Episode<'_>], total: u64) {
     let all = episodes.iter().flat_map(|episode| episode.anomalies.iter().map(move |one| (one, *episode)));
     let is_certain = |one: &Located<'_>| !one.diagnosis.wrong_answers.is_empty();
     let has_culprit = all.clone().any(|(one, _)| is_certain(one));
@@ -92,7 +88,7 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
         format!("a client saw the first at {at_s:.1} s")
     } else if has_culprit || others.is_empty() {
         let ids = run.node_ids().into_iter().filter(|id| nodes.contains(&*process_name(*id)));
-        finding.members = ids.map(|id| member(run, id)).collect();
+        finding.members = ids.map(|id| Member { id, name: run.member_name(id) }).collect();
         let then = if others.is_empty() { "" } else { ", then " };
         // Either this answer is wrong, or the acknowledgement was.
         let what = if first.is_loss() { "lacked a write" } else { "answered wrongly" };
@@ -130,7 +126,7 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
     finding.evidence.truncate(MAX_EXAMPLES);
 }
 
-fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Finding {
+fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Violation {
     let name = largest.name();
     let alike = all.iter().filter(|episode| episode.name() == name);
     // A wrong value is read again and again, so its onset points to the cause.
@@ -145,33 +141,25 @@ fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_f
     let symptom = first.anomalies[0].symptom();
     let name = if symptom.contains(&name) { String::new() } else { format!(" ({name})") };
     let text = format!("{symptom}{name}: {}{onset}{more}", first.describe(run));
-    Finding {
-        variant: Some(Variant::Anomaly(first.anomalies[0].class())),
+    Violation {
+        check: HistoryCheck::Consistency,
+        anomaly: Some(first.anomalies[0].class()),
+        count: count as u64,
+        members: Vec::new(),
+        title: None,
         span_s: Some(first.span_s()),
         fault: first.fault.map(|(_, fault)| fault.index),
         evidence: first.anomalies.iter().take(MAX_EXAMPLES).map(|one| one.anomaly.to_string()).collect(),
-        ..Finding::new(Kind::WrongAnswer, Rule::Check(HistoryCheck::Consistency), text)
+        text,
     }
 }
 
-/// A finding for each required check that could not see everything. Those that lack the same share their text.
-pub fn undecided(run: &RunDirectory, checks: &[CheckReport]) -> Vec<Finding> {
+/// The required checks that could not see everything, and why.
+pub fn open<'a>(run: &RunDirectory, checks: &'a [CheckReport]) -> Vec<(HistoryCheck, &'a str)> {
     let needs_operator = run.readback.as_ref().is_some_and(Readback::needs_operator);
     let open = checks.iter().filter(|report| report.required).filter_map(|report| {
         let CheckResult::Inconclusive { reason } = &report.result else { return None };
         Some((report.check, if needs_operator { Readback::OPERATORS_ONLY } else { reason }))
     });
-    let findings = open.clone().map(|(check, reason)| {
-        let names =
-            Vec::from_iter(open.clone().filter(|other| other.1 == reason).map(|other| other.0.name()));
-        let text = match names[..] {
-            [name] => format!("check {name} could not be completed: {reason}"),
-            _ => format!("{} checks could not be completed ({}): {reason}", names.len(), names.join(", ")),
-        };
-        Finding {
-            evidence: vec![reason.to_owned()],
-            ..Finding::new(Kind::Undecided, Rule::Check(check), text)
-        }
-    });
-    findings.collect()
+    open.collect()
 }

@@ -7,8 +7,7 @@ use loadgen_record::{
     interruption::{Cause, Interruption},
     problems::{NodeProblem, Symptom},
 };
-use loadgen_scenario::OutcomeKind;
-use loadgen_scenario::fault::DropConnections;
+use loadgen_scenario::{Implied, OutcomeKind, fault::DropConnections};
 
 use super::*;
 use crate::{assessment::assess, verdict::Verdict};

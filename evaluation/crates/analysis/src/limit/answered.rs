@@ -4,6 +4,7 @@
 use std::{cell::LazyCell, collections::BTreeMap};
 
 use evaluation_run::{Operation, RunDirectory};
+use loadgen_judge::limits::Condition;
 use loadgen_record::{
     MemberKind,
     limit::{Stalls, without_majority},
@@ -31,15 +32,6 @@ const END_S: f64 = 1.0;
 const WAITED_S: f64 = 0.25;
 
 const TOO_SOON: &str = "the load ended before recovery could be seen";
-
-/// The result for one condition: whether it holds, and if not, whether it merely could not be observed.
-pub(super) struct Found {
-    pub holds: bool,
-    pub unseen: bool,
-    pub value: Option<f64>,
-    pub shown: String,
-    pub samples: u64,
-}
 
 /// How many operations were answered, of how many.
 #[derive(Debug, Clone, Copy, Default)]
@@ -86,7 +78,7 @@ fn counts(operation: &Operation, stalls: &Stalls) -> bool {
 
 /// Operations were answered in every stage that has any. If the run was ended early, later stages do not count, and
 /// there may have been no time for answers in the last one.
-pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
+pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Condition {
     let (mut silent, mut seen, mut last_is_silent) = (Vec::new(), 0, false);
     let kinds = run.totals().kinds;
     for (place, (from_s, to_s)) in run.phases().stages().into_iter().enumerate() {
@@ -112,7 +104,7 @@ pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
         }));
     }
     let only_cut_off = run.manifest.interrupted.is_some() && last_is_silent && silent.len() == 1;
-    Found {
+    Condition {
         holds: silent.is_empty() && seen > 0,
         unseen: seen == 0 || only_cut_off,
         value: Some((seen - silent.len() as u64) as f64),
@@ -124,14 +116,14 @@ pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
 /// At least half of the operations were answered. Operations that waited while faults affected every node are ignored, if
 /// others were answered afterwards. But in any case a twentieth must be answered, or the run has shown almost nothing. If
 /// none was answered afterwards, the service was not seen to recover, and the run cannot pass.
-pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Found {
+pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Condition {
     let judge =
         |needs_services| half_answered_without(run, nobody_left(run, failovers, needs_services), stalls);
     // Nodes that answer enough in any case evidently do without the other services.
     Some(judge(false)).filter(|found| found.holds).unwrap_or_else(|| judge(true))
 }
 
-fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &Stalls) -> Found {
+fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &Stalls) -> Condition {
     let last_answer_s = LazyCell::new(|| {
         let answered_s = run.rows_after_warmup().filter(is_ok).filter_map(|o| o.done_s());
         answered_s.fold(f64::NEG_INFINITY, f64::max)
@@ -168,7 +160,7 @@ fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &St
         if !for_good.is_empty() {
             shown.push_str(", and no request succeeded after faults had affected every node");
         }
-        Found {
+        Condition {
             holds: (is_few(share) || share.ratio() >= HALF) && all.ratio() >= TWENTIETH,
             // It was not observed whether service would have recovered, or the faults left it too few requests.
             unseen: share.offered == 0 || is_few(all) || !for_good.is_empty() || share.ratio() >= HALF,
@@ -181,14 +173,14 @@ fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &St
 }
 
 /// The first of the worst results. There is at least one.
-fn worst(found: impl Iterator<Item = Found>) -> Found {
-    let rank = |found: &Found| (found.holds, found.holds || found.unseen);
+fn worst(found: impl Iterator<Item = Condition>) -> Condition {
+    let rank = |found: &Condition| (found.holds, found.holds || found.unseen);
     found.min_by_key(rank).expect("all operations together have a result")
 }
 
 /// The load ended with answers to every kind of operation. If not, and that lasted although the cluster should have served,
 /// the kind was never answered reliably again. Otherwise, the load ended before recovery could be seen.
-pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Found {
+pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Condition {
     let end_s = run.end_s();
     let is_served = |o: &Operation| match o.done_s() {
         Some(done_s) if is_ok(o) && done_s > end_s && done_s - o.due_s() > WAITED_S => {
@@ -237,12 +229,12 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
             "{ok} of {offered} for {} from {bad_from_s:.1} s on: {so}",
             kind.map_or("the rare requests", |kind| run.scenario.operation_name(kind))
         );
-        Some((offered, Found { holds: false, unseen: !is_proven, value: None, shown, samples: offered }))
+        Some((offered, Condition { holds: false, unseen: !is_proven, value: None, shown, samples: offered }))
     });
-    let mut unanswered: Vec<(u64, Found)> = unanswered.collect();
+    let mut unanswered: Vec<(u64, Condition)> = unanswered.collect();
     unanswered.sort_by_key(|(offered, _)| std::cmp::Reverse(*offered));
     let shown = counted(kinds, "operation type");
-    let answered = Found { holds: true, unseen: false, value: None, shown, samples: kinds };
+    let answered = Condition { holds: true, unseen: false, value: None, shown, samples: kinds };
     worst(
         unanswered
             .into_iter()
@@ -253,7 +245,7 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
 }
 
 /// An outage that was not followed by a whole second of load.
-fn late_outage(end_s: f64, failovers: &[Failover], stalls: &Stalls) -> Option<Found> {
+fn late_outage(end_s: f64, failovers: &[Failover], stalls: &Stalls) -> Option<Condition> {
     let outages = failovers.iter().flat_map(Failover::stretches);
     let mut notable =
         outages.filter(|outage| outage.is_distinguishable() != Some(false)).map(|outage| outage.stretch);
@@ -262,23 +254,7 @@ fn late_outage(end_s: f64, failovers: &[Failover], stalls: &Stalls) -> Option<Fo
         outage.to_s > end_s - END_S && own_s > WAITED_S
     })?;
     let shown = format!("an outage lasted until {:.1} s: {TOO_SOON}", late.to_s);
-    Some(Found { holds: false, unseen: true, value: None, shown, samples: 1 })
-}
-
-/// Judges without what stalls explain. They can make a failure undecided, but not a pass.
-pub(super) fn beside_stalls(stalls: &Stalls, judge: impl Fn(&Stalls) -> Found) -> Found {
-    let whole = judge(&Stalls::default());
-    if whole.holds || stalls.is_empty() {
-        return whole;
-    }
-    match judge(stalls) {
-        rest if rest.holds && !whole.unseen => Found {
-            unseen: true,
-            shown: format!("{}, but only while the machine stalled", whole.shown),
-            ..whole
-        },
-        rest => rest,
-    }
+    Some(Condition { holds: false, unseen: true, value: None, shown, samples: 1 })
 }
 
 /// How the load ended for one kind of operation. Operations are added from the last to the first.

@@ -3,18 +3,16 @@
 use std::cmp::Ordering;
 
 use evaluation_run::RunDirectory;
+use loadgen_judge::limits::decide;
 use loadgen_record::{
-    limit::{Measured, Range, Stalls, decide},
+    limit::{Measured, Range, Stalls},
     quantity::{time, times},
     statistics::Distribution,
 };
 use loadgen_scenario::{Comparison, FailoverFigure, Limit, OutcomeKind};
 
 use super::windows::Lateness;
-use crate::{
-    failover::{Elect, Failover, Recover, Unavailable, words},
-    released,
-};
+use crate::failover::{Elect, Failover, Recover, Unavailable, words};
 
 /// The length of the second that shows that service has recovered, s.
 const RECOVERED_S: f64 = 1.0;
@@ -225,7 +223,7 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         FailoverFigure::Recover => fault.recover_ms(),
         FailoverFigure::Unavailable | FailoverFigure::LostWork => None,
     }
-    .map(|(least, most)| (least, if released::has_first_definitions(delays.run) { least } else { most }))
+    .map(|(least, most)| (least, if delays.run.has_first_definitions() { least } else { most }))
     .unwrap_or((value, value));
     let stalled_ms = delays.stalled_ms(fault.injected_s, fault.injected_s + least / 1e3);
     let [value, most] = [least, most].map(|ms| match figure {

@@ -1,6 +1,7 @@
 //! Conditions that every run must meet to pass, so that a run without evidence does not pass.
 
 use evaluation_run::{RunDirectory, totals::Totals};
+use loadgen_judge::limits::Condition;
 use loadgen_record::{
     limit::{LATEST_MS, Stalls},
     quantity::time,
@@ -10,7 +11,7 @@ use loadgen_scenario::Implied;
 
 use super::{
     LimitReport,
-    answered::{Found, at_the_end, beside_stalls, every_stage, half_answered},
+    answered::{at_the_end, every_stage, half_answered},
 };
 use crate::failover::{Again, Failover, Recover};
 
@@ -25,20 +26,26 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
         return reports;
     }
     for implied in Implied::ALL.into_iter().filter(|implied| run.scenario.pass.implied.contains(implied)) {
-        let mut add = |text: &str, found: Found| reports.push(report(implied, text, found));
+        let mut add = |text: &str, found: Condition| reports.push(found.report(implied, text));
         match implied {
             Implied::EveryStage => add(
                 "every stage answered something",
-                beside_stalls(stalls, |stalls| every_stage(run, stalls)),
+                Condition::beside_stalls(stalls, |stalls| every_stage(run, stalls)),
             ),
             Implied::Recovered => {
                 if !run.scenario.faults.is_empty() {
                     add("service answered again after every healed fault", recovered(run, failovers));
                 }
-                add(AT_THE_END, beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)));
+                add(
+                    AT_THE_END,
+                    Condition::beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)),
+                );
             }
             Implied::HalfAnswered => {
-                add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)));
+                add(
+                    "ok_ratio >= 0.5",
+                    Condition::beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)),
+                );
             }
             Implied::WholeHistory => add("no part of the history is missing", whole_history(run)),
             Implied::InTime => add("the load generator was in time", in_time(run)),
@@ -47,17 +54,11 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
     reports
 }
 
-fn report(implied: Implied, text: &str, found: Found) -> LimitReport {
-    let Found { holds, unseen, value, shown, samples } = found;
-    let undecided = !holds && unseen;
-    LimitReport { text: text.to_owned(), implied: Some(implied), holds, undecided, value, shown, samples }
-}
-
 /// Operations were answered again after every healed fault, as far as there was time to observe it. Faults that lasted
 /// until the end of the load, or after which there were no operations, are ignored. How long it took does not matter
 /// here: that is the subject of *recover* and of explicit limits, and other processes of the machine also slow down a
 /// cluster.
-fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
+fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Condition {
     let end_s = run.end_s();
     let counts = |fault: &&Failover| {
         fault.healed_s.is_some_and(|healed_s| healed_s < end_s || fault.recover.ms().is_none())
@@ -66,7 +67,7 @@ fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
     let healed: Vec<&Failover> = failovers.iter().filter(counts).collect();
     if healed.is_empty() {
         let shown = "no fault was healed during the load".to_owned();
-        return Found { holds: true, unseen: false, value: None, shown, samples: 0 };
+        return Condition { holds: true, unseen: false, value: None, shown, samples: 0 };
     }
     // Good service before the heal says nothing about the heal.
     let is_after = |fault: &&Failover| fault.settle.ms().is_some() || is_answered(fault);
@@ -91,7 +92,7 @@ fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
         let name = format!("fault {}: {} of {}", first.index, first.kind, first.victim());
         shown.push_str(&format!("; not after {name}"));
     }
-    Found {
+    Condition {
         holds: never.is_empty() && (after > 0 || asked.is_empty()),
         // There was no time for any of them.
         unseen: never.is_empty(),
@@ -102,9 +103,9 @@ fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
 }
 
 /// The history is as complete as when it was recorded. Missing parts prove nothing against the cluster.
-fn whole_history(run: &RunDirectory) -> Found {
+fn whole_history(run: &RunDirectory) -> Condition {
     let records = run.manifest.history.as_ref().map_or(0, |history| history.whole.records);
-    Found {
+    Condition {
         holds: run.history_flaw.is_none(),
         unseen: true,
         value: None,
@@ -114,7 +115,7 @@ fn whole_history(run: &RunDirectory) -> Found {
 }
 
 /// The load generator was on time. If it was late, it has measured itself, which proves nothing against the cluster.
-fn in_time(run: &RunDirectory) -> Found {
+pub(super) fn in_time(run: &RunDirectory) -> Condition {
     let Totals { sent: samples, max_send_error_ns, .. } = run.totals();
     let sent = milliseconds(max_send_error_ns);
     // The run connects generators, faults and nodes, so its own stalls count too.
@@ -124,5 +125,5 @@ fn in_time(run: &RunDirectory) -> Found {
     if stood_still > LATEST_MS {
         shown.push_str(&format!(", and the test runner stalled for {}", time(stood_still)));
     }
-    Found { holds: latest <= LATEST_MS, unseen: true, value: Some(latest), shown, samples }
+    Condition { holds: latest <= LATEST_MS, unseen: true, value: Some(latest), shown, samples }
 }

@@ -3,17 +3,20 @@
 mod answered;
 mod faults;
 mod implied;
-mod starved;
+
 mod windows;
 
 use std::cell::OnceCell;
 
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::interruption::Cause;
+pub use loadgen_judge::limits::MAX_STALLED_SHARE;
+use loadgen_judge::{
+    excuses::{self, Circumstances},
+    limits::{Exclusions, compare},
+};
 pub use loadgen_record::limit::LimitReport;
-use loadgen_record::limit::{Exclusions, LATEST_MS, Population, Stalls, flows, unstalled_elections};
-use loadgen_scenario::OutcomeKind;
-use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
+use loadgen_record::limit::{LATEST_MS, Population, Stalls, flows, unstalled_elections};
+use loadgen_scenario::{Limit, Metric, OutcomeKind, Window};
 
 // Public because a release had it.
 pub(crate) use self::implied::AT_THE_END;
@@ -26,45 +29,46 @@ use crate::failover::Failover;
 
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
-    let mut reports = evaluate_ignoring_starvation(run, failovers);
-    starved::excuse(&mut reports, run);
-    reports
+    evaluate_with(run, failovers, starvation(run))
 }
 
 /// The limits of a run whose nodes other programs starved of CPU time, without that excuse. `None` for any other run.
 pub fn unexcused_if_starved(run: &RunDirectory, failovers: &[Failover]) -> Option<Vec<LimitReport>> {
-    starved::starvation(run).map(|_| evaluate_ignoring_starvation(run, failovers))
+    starvation(run).map(|_| evaluate_with(run, failovers, None))
 }
 
-fn evaluate_ignoring_starvation(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
-    let mut reports = evaluate_as_recorded(run, failovers);
-    let is_broken = |report: &LimitReport| !report.holds && !report.undecided;
+fn starvation(run: &RunDirectory) -> Option<f64> {
+    excuses::starvation(&run.recordings(), run.rows()).filter(|_| !run.has_earlier_rules)
+}
+
+fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<f64>) -> Vec<LimitReport> {
+    let mut reports = measure_all(run, failovers);
+    if reports.iter().all(|report| report.holds || report.undecided) {
+        return reports;
+    }
     let is_in_flight = |operation: &Operation| operation.sent_ns().is_some() && operation.done_ns().is_none();
-    if !reports.iter().any(is_broken) {
-        return reports;
-    }
     let in_flight = run.all_rows().iter().filter(is_in_flight).count();
-    if in_flight == 0 {
-        return reports;
-    }
-    // The recording has ended early. A limit is only broken if it would be even if all of these had been answered
-    // at its end.
-    let end_ns =
-        run.all_rows().iter().filter_map(|operation| operation.done_ns().or(operation.sent_ns())).max();
-    let at_best = run.with_operations(|operation| match is_in_flight(&operation) {
-        true => {
-            Operation::new(operation.kind, OutcomeKind::Ok, operation.due_ns, operation.sent_ns(), end_ns)
-        }
-        false => operation,
+    let at_best = (in_flight > 0).then(|| {
+        let end_ns = run.all_rows().iter().filter_map(|one| one.done_ns().or(one.sent_ns())).max();
+        let answered =
+            |one: Operation| Operation::new(one.kind, OutcomeKind::Ok, one.due_ns, one.sent_ns(), end_ns);
+        measure_all(
+            &run.with_operations(|one| if is_in_flight(&one) { answered(one) } else { one }),
+            failovers,
+        )
     });
-    for (report, at_best) in reports.iter_mut().zip(evaluate_as_recorded(&at_best, failovers)) {
-        if is_broken(report) && !is_broken(&at_best) {
-            report.undecided = true;
-            report
-                .shown
-                .push_str(&format!(", but {in_flight} were still in flight when the recording ended"));
-        }
-    }
+    let circumstances = Circumstances {
+        scenario: &run.scenario,
+        interruption: run.interruptions().first().map(|first| first.cause),
+        flows: run.flows.rows(),
+        traffic: &run.traffic,
+        stalls: &run.stalls(),
+        latest_ms: implied::in_time(run).value.unwrap_or_default(),
+        in_flight,
+        at_best: &at_best.unwrap_or_default(),
+        starvation,
+    };
+    excuses::doubt_limits(&circumstances, &mut reports);
     reports
 }
 
@@ -100,50 +104,11 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
     let written = run.scenario.pass.limits.iter();
     let written = written.map(|limit| {
         let of_load = || exclusions.judge(limit, ended_early, |place, stalls| measure(limit, place, stalls));
-        run.resources().judge(limit).unwrap_or_else(of_load)
+        run.resources().measure(limit).map_or_else(of_load, |measured| compare(limit, measured, false))
     });
     // A long pause of the load generator may also break an implied limit.
     let stalls = if stalls.locates(LATEST_MS) { stalls.with_doubts() } else { stalls };
     written.chain(implied::evaluate(run, failovers, &stalls)).collect()
-}
-
-fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
-    let mut reports = measure_all(run, failovers);
-    flows::excuse_lack_of_users(&mut reports, run.flows.rows(), &run.scenario);
-    flows::excuse_unread(&mut reports, &run.traffic, &run.scenario);
-    // The requests that a mistake in the scenario has failed say nothing about the service.
-    let is_defect = |cause| matches!(cause, Cause::GeneratorFailed | Cause::ClientFailed);
-    let has_own_requests = run.scenario.operation_names().own().len() > 0;
-    if has_own_requests && run.interruptions().first().is_some_and(|first| is_defect(first.cause)) {
-        for report in &mut reports {
-            report.undecided |= !report.holds;
-        }
-    }
-    // A count that is too low might have been reached later, unless the run was aborted because it could not.
-    if run.interruptions().first().is_some_and(|first| first.cause != Cause::Aborted) {
-        for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
-            let is_count =
-                matches!(limit.metric, Metric::Count(_) | Metric::Elections | Metric::Distinguishable);
-            let can_grow = report.value.is_some_and(|count| count <= limit.value)
-                && limit.comparison != Comparison::Less;
-            report.undecided |= is_count && can_grow && !report.holds;
-        }
-    }
-    let late = reports.iter().find(|report| report.implied == Some(Implied::InTime) && !report.holds);
-    let is_subtracted =
-        late.and_then(|report| report.value).is_none_or(|late_ms| run.stalls().locates(late_ms));
-    if is_subtracted { reports } else { doubt_if_late(reports) }
-}
-
-/// A generator that was late at an unknown time may have broken any limit.
-pub(crate) fn doubt_if_late(mut reports: Vec<LimitReport>) -> Vec<LimitReport> {
-    if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
-        for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {
-            report.undecided = true;
-            report.shown.push_str(", but the load generator was late");
-        }
-    }
-    reports
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The figures of faults and the limits of release fcad41b. It had no implied limits.
 
 use evaluation_run::{Operation, RunDirectory};
+use loadgen_judge::limits::compare;
 use loadgen_record::{
     limit::{Measured, Population, Range, elections},
     quantity::time,
@@ -34,9 +35,9 @@ pub(super) fn limits(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitRep
             // The worst one decides.
             let rank = |report: &LimitReport| (report.holds, report.undecided);
             let length = |report: &LimitReport| report.value.unwrap_or(f64::INFINITY);
-            let worst = (each.map(|one| one.report(limit, ended_early)))
+            let worst = (each.map(|one| compare(limit, one, ended_early)))
                 .min_by(|a, b| rank(a).cmp(&rank(b)).then(length(b).total_cmp(&length(a))));
-            worst.unwrap_or_else(|| measured(None, figure, 0).report(limit, ended_early))
+            worst.unwrap_or_else(|| compare(limit, measured(None, figure, 0), ended_early))
         }
         Metric::Faults { figure, quantile } => {
             let values: Vec<Range> = faults.iter().filter_map(|one| one.figure(figure)).collect();
@@ -44,10 +45,10 @@ pub(super) fn limits(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitRep
                 |end: fn(&Range) -> f64| values.iter().map(end).collect::<Distribution>().quantile(quantile);
             let ends = of(|value| value.least).zip(of(|value| value.most));
             let value = ends.map(|(least, most)| Range::between(least, most));
-            measured(value, figure, values.len()).report(limit, ended_early)
+            compare(limit, measured(value, figure, values.len()), ended_early)
         }
-        Metric::Elections => elections(&run.events).report(limit, ended_early),
-        _ => population(run, &faults, limit).measure(limit).report(limit, ended_early),
+        Metric::Elections => compare(limit, elections(&run.events), ended_early),
+        _ => compare(limit, population(run, &faults, limit).measure(limit), ended_early),
     };
     run.scenario.pass.limits.iter().map(report).collect()
 }

@@ -16,14 +16,9 @@ use crate::{
     verdict,
 };
 
-/// Whether 0.1.5 or an earlier release recorded the run. It keeps the `elect_ms` and the `goodput` that its users have stored.
-pub fn has_first_definitions(run: &RunDirectory) -> bool {
-    loadgen_record::legacy::is_up_to_0_1_5(&run.manifest)
-}
-
 /// The field `elect_ms`: the upper bound, but in such a run the lower one. Infinite if nobody was elected.
 pub fn elect_ms(run: &RunDirectory, fault: &Failover) -> Option<f64> {
-    let earlier = fault.elect_ms().filter(|_| has_first_definitions(run));
+    let earlier = fault.elect_ms().filter(|_| run.has_first_definitions());
     earlier.map(|(least, _)| least).or(fault.figure(FailoverFigure::Elect))
 }
 

@@ -5,7 +5,7 @@ use loadgen_scenario::{Comparison, Implied, Limit, Metric, OperationKind, Outcom
 
 use crate::{
     failover::analyse_until_good,
-    limit::{AT_THE_END, LimitReport, doubt_if_late, measure_all},
+    limit::{AT_THE_END, LimitReport, measure_all},
 };
 
 pub(super) const RULES: &str = "facbc0a. Not checked: each kind of operation alone, outages after the first good \
@@ -26,7 +26,14 @@ pub(super) fn limits(run: &RunDirectory) -> Vec<LimitReport> {
     reports.retain(|report| {
         report.text != AT_THE_END && !(is_replaced && report.implied == Some(Implied::HalfAnswered))
     });
-    doubt_if_late(reports)
+    // A generator that was late may have broken any limit.
+    if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
+        for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {
+            report.undecided = true;
+            report.shown.push_str(", but the load generator was late");
+        }
+    }
+    reports
 }
 
 /// Keeps an operation that was not answered out of latencies.

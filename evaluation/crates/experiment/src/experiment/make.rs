@@ -15,28 +15,10 @@ use super::{
     index::{self, Index},
     measure::Measured,
     page,
-    report::Made,
+    report::{Made, file},
     table,
 };
 use crate::gate::unlike;
-
-/// Names of the files.
-pub(super) mod file {
-    /// The report for people.
-    pub(super) const HTML: &str = "experiment.html";
-    /// The table for CI summaries.
-    pub(super) const MARKDOWN: &str = "experiment.md";
-    /// The figures of each combination.
-    pub(in super::super) const FIGURES: &str = "experiment.csv";
-    /// The results of each combination under each load.
-    pub(super) const LOAD: &str = "load.csv";
-    /// The figures of each run.
-    pub(super) const RUNS: &str = "runs.csv";
-    /// The outage after each fault.
-    pub(super) const OUTAGES: &str = "outages.csv";
-    /// The sealing tasks of each node over time.
-    pub(super) const TASKS: &str = "tasks.csv";
-}
 
 /// Makes the report of every run of an experiment, and one of all together.
 ///
@@ -72,11 +54,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
     }
     let missing = index.runs.len() - recorded.len();
     let any = |verdict| measured.iter().any(|run| run.verdict == verdict);
-    let verdict = match (any(Verdict::Fail), missing > 0 || any(Verdict::Inconclusive)) {
-        (true, _) => Verdict::Fail,
-        (false, true) => Verdict::Inconclusive,
-        (false, false) => Verdict::Pass,
-    };
+    let verdict = Verdict::of(any(Verdict::Fail), missing > 0 || any(Verdict::Inconclusive));
     let made = Made {
         html: folder.join(file::HTML),
         verdict,

@@ -13,10 +13,27 @@ use evaluation_report::{
 use evaluation_run::escape::{self, cell, line};
 
 use super::{
-    make::file,
     measure::{Measured, Quantity},
     table::{self, Row},
 };
+
+/// Names of the files.
+pub(super) mod file {
+    /// The report for people.
+    pub(crate) const HTML: &str = "experiment.html";
+    /// The table for CI summaries.
+    pub(crate) const MARKDOWN: &str = "experiment.md";
+    /// The figures of each combination.
+    pub(crate) const FIGURES: &str = "experiment.csv";
+    /// The results of each combination under each load.
+    pub(crate) const LOAD: &str = "load.csv";
+    /// The figures of each run.
+    pub(crate) const RUNS: &str = "runs.csv";
+    /// The outage after each fault.
+    pub(crate) const OUTAGES: &str = "outages.csv";
+    /// The sealing tasks of each node over time.
+    pub(crate) const TASKS: &str = "tasks.csv";
+}
 
 /// The report of an experiment.
 #[derive(Debug)]

@@ -217,11 +217,7 @@ pub fn decide(
             false => notes.push(format!("{doubt}. It is too noisy to affect the verdict")),
         }
     }
-    let verdict = match (failures.is_empty(), doubts.is_empty()) {
-        (false, _) => Verdict::Fail,
-        (true, false) => Verdict::Inconclusive,
-        (true, true) => Verdict::Pass,
-    };
+    let verdict = Verdict::of(!failures.is_empty(), !doubts.is_empty());
     let worst = worst(&whole, &rows);
     failures.append(&mut doubts);
     notes.extend(broken.notes);

@@ -10,7 +10,6 @@ use evaluation_analysis::{
     findings::{Kind, Rule},
     limit::{LimitReport, unexcused_if_starved},
     load::Period,
-    released,
 };
 use evaluation_run::RunDirectory;
 
@@ -106,7 +105,7 @@ pub(crate) fn as_released(
     let goodput = due.ok as f64 / seconds;
     let cpu = values.get(&Metric::Processor).map(|ms| (Metric::Processor, ms * throughput / goodput));
     let values = [(Metric::Goodput, goodput)].into_iter().chain(cpu).filter(|(_, value)| value.is_finite());
-    released::has_first_definitions(run).then(|| values.collect())
+    run.has_first_definitions().then(|| values.collect())
 }
 
 /// The failures that no comparison excuses. Limits are compared with those of the base.

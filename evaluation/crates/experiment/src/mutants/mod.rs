@@ -331,13 +331,10 @@ fn plant(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
 /// Passes if a check found every bug that can be shown. If only something else noticed a bug, it counts as a survivor.
 fn verdict(rows: &[Row]) -> Verdict {
     let any = |is: fn(&Fate) -> bool| rows.iter().any(|row| is(&row.fate));
-    if any(|fate| matches!(fate, Fate::Survived | Fate::Noticed { .. })) {
-        Verdict::Fail
-    } else if any(|fate| matches!(fate, Fate::Inconclusive { .. })) {
-        Verdict::Inconclusive
-    } else {
-        Verdict::Pass
-    }
+    Verdict::of(
+        any(|fate| matches!(fate, Fate::Survived | Fate::Noticed { .. })),
+        any(|fate| matches!(fate, Fate::Inconclusive { .. })),
+    )
 }
 
 #[cfg(test)]

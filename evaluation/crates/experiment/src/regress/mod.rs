@@ -382,8 +382,7 @@ fn tell(comparisons: &[Comparison], judging: &JudgingArgs, about: Option<&Path>)
     };
     console::print(&text)?;
     let any = |verdict| comparisons.iter().any(|comparison| comparison.decision.verdict == verdict);
-    let verdict = [Verdict::Fail, Verdict::Inconclusive].into_iter().find(|verdict| any(*verdict));
-    Ok(verdict.unwrap_or(Verdict::Pass).into())
+    Ok(Verdict::of(any(Verdict::Fail), any(Verdict::Inconclusive)).into())
 }
 
 #[cfg(test)]

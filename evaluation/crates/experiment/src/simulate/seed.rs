@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use evaluation_analysis::findings::checks;
+use evaluation_analysis::findings::{checks, violation};
 use evaluation_run::{RunDirectory, escape};
 use loadgen_console as console;
 use loadgen_record::interruption::Interruption;
@@ -218,14 +218,14 @@ fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedRes
 fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
     let reports = evaluation_check::run_all(run);
     let mut findings =
-        Vec::from_iter(checks::violations(run, &[], &reports).into_iter().map(|found| Finding {
+        Vec::from_iter(checks::violations(run, &[], &reports).iter().map(violation).map(|found| Finding {
             by: found.rule.name().to_owned(),
             signature: found.signature(),
             violations: found.violations,
             example: found.evidence.into_iter().next().unwrap_or_default(),
         }));
     let mut undecided =
-        Vec::from_iter(checks::undecided(run, &reports).iter().map(|found| found.rule.name().to_owned()));
+        Vec::from_iter(checks::open(run, &reports).iter().map(|(check, _)| check.name().to_owned()));
     match args.liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
         Some(Liveness::Violated(violations, example)) => {
             findings.push(Finding::of_check(liveness::NAME, violations, example));

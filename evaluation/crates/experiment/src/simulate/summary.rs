@@ -91,13 +91,7 @@ impl Summary {
 
     /// Seeds only pass if they were not interrupted, and at least one of them was examined completely.
     pub(super) fn verdict(&self) -> Verdict {
-        if self.broken > 0 {
-            Verdict::Fail
-        } else if self.interrupted || self.undecided == self.seeds {
-            Verdict::Inconclusive
-        } else {
-            Verdict::Pass
-        }
+        Verdict::of(self.broken > 0, self.interrupted || self.undecided == self.seeds)
     }
 
     /// The result for a terminal. `scenario` is the file that was run, with these flags.

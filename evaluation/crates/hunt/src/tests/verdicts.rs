@@ -88,6 +88,32 @@ fn an_interrupted_run_counts_the_faults_that_it_survived_but_not_for_a_pass() {
 }
 
 #[test]
+fn exits_that_a_policy_excuses_get_one_control() {
+    let (mut search, mut run) = begun();
+    let exits = loadgen_record::excused::Excused {
+        excuse: "lost_connection".to_owned(),
+        source: None,
+        subject: "app".to_owned(),
+        node: Some(1),
+        count: 30,
+        at_s: 1.0,
+        fault: Some(0),
+        detail: String::new(),
+    };
+    for _ in 0..2 {
+        search.add(
+            &mut run,
+            &mut Outcome { excused: vec![exits.clone()], load_s: 100.0, ..Outcome::default() },
+        );
+    }
+    let controls = search.planner.queue.iter().filter_map(|(purpose, _)| match purpose {
+        Purpose::Control(_, length) => Some(length.as_secs_f64().round()),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(controls), [10.0]);
+}
+
+#[test]
 fn a_fault_is_only_blamed_if_a_control_of_as_many_requests_works() {
     let late = |text: &str, is_slowness| Finding {
         signature: "late".to_owned(),
@@ -102,8 +128,12 @@ fn a_fault_is_only_blamed_if_a_control_of_as_many_requests_works() {
     {
         let (mut search, run) = begun();
         let errors = [("order".to_owned(), Count { all: 700, bad: 50 })].into();
-        let mut outcome =
-            Outcome { findings: vec![late("after the restart", is_slowness)], errors, ..Outcome::default() };
+        let mut outcome = Outcome {
+            findings: vec![late("after the restart", is_slowness)],
+            errors,
+            load_s: 70.0,
+            ..Outcome::default()
+        };
         assert!(search.queue_control(&run, &mut outcome, true));
         let mut control = search.planner.next_run().unwrap();
         assert!(matches!(control.purpose, Purpose::Control(700, _)));

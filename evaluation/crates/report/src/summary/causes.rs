@@ -28,7 +28,7 @@ impl MachineStalls {
             count: stalls.all().len(),
             excluded_s: rounded(stalls.excluded_s()),
             excluded_share: rounded(stalls.share()),
-            max_excluded_share: loadgen_record::limit::MAX_STALLED_SHARE,
+            max_excluded_share: evaluation_analysis::limit::MAX_STALLED_SHARE,
         })
     }
 }

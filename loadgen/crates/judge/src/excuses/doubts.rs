@@ -1,19 +1,22 @@
 //! The evidence that the test itself may have caused a failure.
 
-use std::ops::Range;
-
 use loadgen_record::{
-    EventKind, MachineMetric,
+    EventKind,
     evidence::{
         ABSOLUTE_WAITS, EvidenceRow,
         finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED},
     },
-    limit::CONTENDED_PERCENT,
+    limit::was_overloaded,
     properties::{Modality, Source},
     trials::State,
 };
 
-use crate::{Finding, Kind, Observations, Rule, steady::BEFORE_TRIAL_S};
+use loadgen_scenario::OutcomeKind;
+
+use crate::{Finding, Kind, Observations, Rule};
+
+/// How much of the time before a trial shows what the system was like then, s.
+const BEFORE_TRIAL_S: f64 = 5.0;
 
 /// The fault behind a doubt, if there is one, and the doubt in words.
 pub(super) type Grounds = Option<(Option<usize>, String)>;
@@ -127,24 +130,28 @@ pub(super) fn dead_connections(Case { run, finding }: &Case) -> Grounds {
 /// A prompt error is no sign of a slow machine, and the trial has waited longer anyway.
 pub(super) fn overloaded_machine(Case { run, finding }: &Case) -> Grounds {
     let last = run.trials.last()?;
-    let is_overloaded = |span_s: Range<f64>| {
-        let samples = run
-            .machine
-            .iter()
-            .filter(|one| one.metric == MachineMetric::CpuPressurePercent && span_s.contains(&one.from_s));
-        samples.map(|one| one.value - CONTENDED_PERCENT).sum::<f64>() > 0.0
+    // If the request had ample time on as busy a machine, that does not explain why it has none without load.
+    let was_prompt = |name: &str| {
+        let before_s = last.began_s - BEFORE_TRIAL_S..last.began_s;
+        let prompt_ns = Some(run.scenario.load.timeout.as_nanos() as u64 / 10);
+        let prompt = run.operations.due_between(before_s.start, before_s.end).iter().filter(|one| {
+            run.scenario.operation_name(one.kind) == name
+                && one.outcome == OutcomeKind::Ok
+                && one.latency_ns() < prompt_ns
+        });
+        // Pressure has a ceiling, so only stalls show that the machine has become busier still.
+        let is_busier =
+            run.stalls.overlap_s(last.healed_s, last.ended_s) > 0.1 * (last.ended_s - last.healed_s);
+        was_overloaded(run.machine, &before_s) && !is_busier && prompt.count() > 1
     };
     let has_timed_out = match finding.rule {
         Rule::Steady => finding.unsteady.as_ref().is_some_and(|one| {
-            // If the request had ample time on as busy a machine, that does not explain why it has none without load.
-            let was_prompt = run.prompt_before.contains(&one.subject)
-                && is_overloaded(last.began_s - BEFORE_TRIAL_S..last.began_s);
-            one.state == State::Slow || (one.state == State::Unanswered && !was_prompt)
+            one.state == State::Slow || (one.state == State::Unanswered && !was_prompt(&one.subject))
         }),
         Rule::Restarts => finding.members.iter().all(|member| !run.last_words.contains_key(&member.id)),
         Rule::Serves | Rule::NoOutage | Rule::Limit { implied: Some(_), .. } => true,
         _ => false,
     };
-    (has_timed_out && is_overloaded(last.began_s..f64::INFINITY))
+    (has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
         .then(|| (None, "this machine had no CPU time left".to_owned()))
 }

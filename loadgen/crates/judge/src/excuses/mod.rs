@@ -2,20 +2,33 @@
 
 mod doubts;
 mod incidents;
+mod limits;
+mod starved;
 
 use std::time::Duration;
 
 use loadgen_cluster::supervision::SUCCESSFUL_START;
 use loadgen_record::{
     excused::Excused,
+    limit::LimitReport,
     properties::{Modality, Source},
     quantity::counted,
 };
 
-use self::doubts::{Case, Grounds};
-pub use self::incidents::{Hit, Incident, Symptom};
-use crate::{Doubt, Finding, Kind, Member, Observations, Rule, Variant};
+pub(crate) use self::limits::Delayed;
+use self::{
+    doubts::{Case, Grounds},
+    limits::Broken,
+};
+pub use self::{
+    incidents::{Hit, Incident, Symptom},
+    limits::Circumstances,
+    starved::starvation,
+};
+use crate::{Doubt, Finding, InjectedFault, Kind, Member, Observations, Rule, Variant};
 
+/// Requests must go unanswered for this long to show that a system does not serve, s.
+pub const DECIDING_S: f64 = 3.0;
 /// Clients back off, and a program may take a while to notice an error.
 const AFTERMATH: Duration = Duration::from_secs(15);
 /// A program notices a broken connection when it next uses it, or when that times out.
@@ -60,6 +73,10 @@ enum Test {
     Alone(fn(&Incident) -> bool),
     /// Afterwards, for each failure.
     Finding(fn(&Case) -> Grounds),
+    /// For each limit that delays can have broken, by measuring it without them.
+    Delay(fn(&Delayed) -> Option<String>),
+    /// For each limit that is still broken after that.
+    Limit(fn(&Broken) -> Option<String>),
 }
 
 /// A line in the table of excuses.
@@ -81,7 +98,7 @@ const PROCESS_ENDS: Bound = Bound::Until("the process ends");
 const RUN_ENDS: Bound = Bound::Until("the run ends");
 
 /// All excuses. The first one that applies counts.
-pub const EXCUSES: [Excuse; 20] = [
+pub const EXCUSES: [Excuse; 29] = [
     Excuse {
         name: "disk_error",
         effect: Effect::Expected,
@@ -242,6 +259,78 @@ pub const EXCUSES: [Excuse; 20] = [
         about: "Requests were slow or timed out, or a check or a log pattern failed, while a hunt had raised the scenario's rate.",
         test: Test::Finding(doubts::raised_rate),
     },
+    Excuse {
+        name: "machine_stalled",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: Bound::Until("the stall and its backlog are over"),
+        about: "A limit is met without the [stalls](verdict.md#machine-stalls) of the machine.",
+        test: Test::Delay(limits::machine_stalled),
+    },
+    Excuse {
+        name: "delayed_requests",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: Bound::Until("the delay is over"),
+        about: "A limit is met without the pauses of the load generator, or a latency limit without the delays of an overloaded machine.",
+        test: Test::Delay(limits::delayed_requests),
+    },
+    Excuse {
+        name: "too_few_users",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A limit on successes is broken, more flows were shed than failed, and the users were too few even for the system at its quickest.",
+        test: Test::Limit(limits::too_few_users),
+    },
+    Excuse {
+        name: "unread_responses",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A limit may be met with the responses that the load generator lacked the memory to read in time.",
+        test: Test::Limit(limits::unread_responses),
+    },
+    Excuse {
+        name: "defective_client",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A limit is broken in a run that a mistake in one of your requests, or a failed load generator, has ended.",
+        test: Test::Limit(limits::defective_client),
+    },
+    Excuse {
+        name: "ended_early",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A count is too low in a run that has ended early, other than by `--abort-on-fail`.",
+        test: Test::Limit(limits::ended_early),
+    },
+    Excuse {
+        name: "late_generator",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A limit is broken, and the load generator or the run was more than 1 s late at an unknown time.",
+        test: Test::Limit(limits::late_generator),
+    },
+    Excuse {
+        name: "still_in_flight",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A limit may be met with the requests that were in flight when the recording ended.",
+        test: Test::Limit(limits::still_in_flight),
+    },
+    Excuse {
+        name: "starved_nodes",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "In a run without faults, a limit is broken while other programs [starve](verdict.md#machine-stalls) busy nodes.",
+        test: Test::Limit(limits::starved_nodes),
+    },
 ];
 
 impl Excuse {
@@ -273,20 +362,47 @@ pub fn explain(incident: &Incident, hits: &[Hit]) -> Option<(&'static Excuse, Op
             causes.max_by_key(|(_, hit)| hit.to).map(|(index, _)| (excuse, Some(index)))
         }
         Test::Alone(applies) => applies(incident).then_some((excuse, None)),
-        Test::Finding(_) => None,
+        _ => None,
     })
 }
 
+/// Why delays leave a limit undecided, if they do.
+pub(crate) fn for_delayed(case: &Delayed) -> Option<String> {
+    let applies = !case.judged.holds && limits::delays_can_break(case.limit, case.judged.value);
+    EXCUSES.iter().find_map(|excuse| match excuse.test {
+        Test::Delay(grounds) if applies => grounds(case),
+        _ => None,
+    })
+}
+
+/// Leaves those limits undecided that are broken, but have an excuse.
+pub fn doubt_limits(run: &Circumstances, reports: &mut [LimitReport]) {
+    for (place, report) in reports.iter_mut().enumerate().filter(|(_, one)| !one.holds && !one.undecided) {
+        let limit = run
+            .scenario
+            .pass
+            .limits
+            .iter()
+            .find(|limit| report.implied.is_none() && limit.text == report.text);
+        let case = Broken { run, limit, report, at_best: run.at_best.get(place) };
+        let doubt = EXCUSES.iter().find_map(|excuse| match excuse.test {
+            Test::Limit(grounds) => grounds(&case),
+            _ => None,
+        });
+        report.undecided = doubt.is_some();
+        report.shown.extend(doubt);
+    }
+}
+
 /// The part of an outage between the aftermath of earlier faults and the next one; `None` if it began during a fault, or
-/// within `grace_s` of its heal. Each fault has the times of its request and its heal.
-pub fn unexplained_outage(
+/// just after its heal.
+pub(crate) fn unexplained_outage(
     (began_s, mut to_s): (f64, f64),
-    faults: impl Iterator<Item = (f64, Option<f64>)>,
-    grace_s: f64,
+    faults: &[InjectedFault],
 ) -> Option<(f64, f64)> {
     let mut from_s = began_s;
-    for (asked_s, healed_s) in faults {
-        match healed_s.filter(|healed_s| healed_s + grace_s < began_s) {
+    for &InjectedFault { asked_s, healed_s, .. } in faults {
+        match healed_s.filter(|healed_s| healed_s + DECIDING_S < began_s) {
             // Retries back off for about as long as the fault has lasted.
             Some(healed_s) => from_s = from_s.max(healed_s + AFTERMATH.as_secs_f64().max(healed_s - asked_s)),
             None => to_s = to_s.min(asked_s),

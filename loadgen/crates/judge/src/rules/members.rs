@@ -1,4 +1,4 @@
-//! The findings about single members: they crash, or do not come back.
+//! The findings about single members: they crash, do not come back, or leak.
 
 use loadgen_record::{
     MemberKind,
@@ -85,4 +85,14 @@ pub(super) fn add_cause(run: &Observations, finding: &mut Finding) {
     if finding.rule == Rule::NoCrash {
         finding.fault = run.fault_before(exit.at_s);
     }
+}
+
+pub(super) fn leaks(run: &Observations) -> Vec<Finding> {
+    let findings = run.leaks.iter().map(|leak| Finding {
+        members: vec![run.member(leak.node)],
+        span_s: Some(leak.span_s),
+        evidence: vec![leak.text.clone()],
+        ..Finding::new(Kind::Leak, Rule::NoLeak, format!("file descriptors leak: {}", leak.text))
+    });
+    findings.collect()
 }

@@ -1,16 +1,16 @@
 //! The table of rules. Each is a function from observations to findings.
 
+pub mod checks;
+mod limits;
 mod members;
+mod outage;
 mod plan;
 pub mod properties;
 mod trials;
 
-use loadgen_record::{
-    limit::LimitReport,
-    properties::{Modality, Source},
-};
-use loadgen_scenario::{HistoryCheck, Implied};
+use loadgen_record::properties::{Modality, Source};
 
+pub use self::limits::kind_of_limit;
 use crate::{Edition, Finding, Kind, Observations, Rule, excuses};
 
 /// A line in the table of rules.
@@ -29,7 +29,7 @@ pub const RULES: [RuleEntry; 10] = [
         findings: "`wrong_answer` or `diverged`, with the check",
         about: "No [built-in check](checks.md) finds a violation, whether or not it is [required](verdict.md#required-checks).",
         since: Edition::Checks,
-        find: |run| measured(run, is_violation),
+        find: |run| run.violations.iter().map(checks::violation).collect(),
     },
     RuleEntry {
         findings: "`not_recovered/restarts`",
@@ -47,7 +47,7 @@ pub const RULES: [RuleEntry; 10] = [
         findings: "`outage/no_outage`",
         about: "There is no [outage without a fault](verdict.md#outages-without-a-fault).",
         since: Edition::Current,
-        find: |run| measured(run, |one| one.rule == Rule::NoOutage),
+        find: |run| Vec::from_iter(outage::longest(run)),
     },
     RuleEntry {
         findings: "`not_recovered/steady`, `undecided/steady`",
@@ -59,7 +59,7 @@ pub const RULES: [RuleEntry; 10] = [
         findings: "`leak/no_leak`",
         about: "No node [leaks file descriptors](scenarios.md#resource-limits).",
         since: Edition::Current,
-        find: |run| measured(run, |one| one.rule == Rule::NoLeak),
+        find: members::leaks,
     },
     RuleEntry {
         findings: "`wrong_answer`, `command_failed`, `not_recovered`, `log_match` or `undecided`, with `response`, `check`, `assertion`, `command` or `log`",
@@ -77,9 +77,7 @@ pub const RULES: [RuleEntry; 10] = [
         findings: "`limit`, `unavailable`, `not_recovered`, `generator_late`, `history_missing` or `undecided`, with the limit or check",
         about: "Every required check is decided, and every [limit](scenarios.md#limits) and [implied limit](verdict.md#implied-limits) is met.",
         since: Edition::Checks,
-        find: |run| {
-            measured(run, |one| !is_violation(one) && !matches!(one.rule, Rule::NoOutage | Rule::NoLeak))
-        },
+        find: |run| [checks::undecided(run), limits::not_met(run)].concat(),
     },
     RuleEntry {
         findings: "`incomplete`, `ineffective_fault`, `no_requests` or `not_injected`, with `as_planned`",
@@ -89,37 +87,12 @@ pub const RULES: [RuleEntry; 10] = [
     },
 ];
 
-fn measured(run: &Observations, which: fn(&Finding) -> bool) -> Vec<Finding> {
-    run.measured.iter().filter(|one| which(one)).cloned().collect()
-}
-
-fn is_violation(finding: &Finding) -> bool {
-    matches!(finding.rule, Rule::Check(_)) && finding.kind != Kind::Undecided
-}
-
-/// The kind of finding that a violation of this check is.
-pub fn kind_of_violation(check: HistoryCheck) -> Kind {
-    if check == HistoryCheck::Converged { Kind::Diverged } else { Kind::WrongAnswer }
-}
-
-/// The kind of finding that a limit is; `None` if it is met.
-pub fn kind_of_limit(report: &LimitReport) -> Option<Kind> {
-    Some(match report.implied {
-        _ if report.holds => return None,
-        Some(Implied::WholeHistory) => Kind::HistoryMissing,
-        Some(Implied::InTime) => Kind::GeneratorLate,
-        _ if report.undecided => Kind::Undecided,
-        Some(Implied::EveryStage | Implied::HalfAnswered) => Kind::Unavailable,
-        Some(Implied::Recovered) => Kind::NotRecovered,
-        None => Kind::Limit,
-    })
-}
-
 /// All findings of a run, the most serious first.
 pub fn find(run: &Observations) -> Vec<Finding> {
     let rules = RULES.iter().filter(|rule| rule.since <= run.edition);
     let mut findings = Vec::from_iter(rules.flat_map(|rule| (rule.find)(run)));
     if run.edition >= Edition::Current {
+        limits::name_the_error(run, &mut findings);
         // Queued work is not done while requests fail, so they come first.
         let has_outage = findings.iter().any(|one| one.rule == Rule::Steady && one.is_failure());
         let is_backlog =

@@ -10,6 +10,9 @@ const LATENCIES: usize = 32;
 /// How much of an error is kept, characters.
 const MAX_ERROR: usize = 1000;
 
+/// No faster answer counts as slow, since a busy machine adds that much, s.
+pub(super) const SLOW_S: f32 = 0.05;
+
 /// An operation, and the index of its node if the generator chooses that.
 pub type Endpoint = (OperationId, Option<usize>);
 
@@ -58,7 +61,7 @@ impl Answers {
     /// Whether a request that has been in flight for this long may never be answered.
     pub fn is_overdue(&self, waited: Duration) -> bool {
         let slowest_s = self.latencies_s.iter().copied().reduce(f32::max);
-        slowest_s.is_some_and(|slowest_s| waited.as_secs_f32() > 2.0 * slowest_s + super::baseline::SLOW_S)
+        slowest_s.is_some_and(|slowest_s| waited.as_secs_f32() > 2.0 * slowest_s + SLOW_S)
     }
 
     /// The answers to an operation at a node, or at all nodes. Several generators may each have an entry for it.

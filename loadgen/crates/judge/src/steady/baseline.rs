@@ -10,16 +10,14 @@ use loadgen_record::{
     quantity::{percent, time},
     trials::{State, Unsteady},
 };
-use loadgen_scenario::{OperationId, Scenario};
+use loadgen_scenario::Scenario;
 
-use super::Answers;
+use super::answers::{Answers, SLOW_S};
 
 /// The default of `pass.error_tolerance`.
 const ERROR_TOLERANCE: f64 = 0.1;
 /// The default of `pass.latency_tolerance`.
 pub const SLOWDOWN: f64 = 10.0;
-/// No faster answer counts as slow, since a busy machine adds that much, s.
-pub(super) const SLOW_S: f32 = 0.05;
 /// Fewer failures than this do not show an outage.
 pub(super) const MIN_FAILURES: u64 = 3;
 
@@ -57,9 +55,9 @@ impl Tolerance {
     /// Both defaults.
     pub const DEFAULT: Self = Self { errors: ERROR_TOLERANCE, latency: Some(SLOWDOWN) };
 
-    /// That of an operation after a trial. Built-in ones may fail by conflicting with each other.
-    pub fn after_trial(scenario: &Scenario, operation: OperationId) -> Self {
-        let usual = if operation.built_in().is_some() { 1.0 } else { ERROR_TOLERANCE };
+    /// That of an operation after a trial. Those of a built-in system are refused more often as its data ages.
+    pub fn after_trial(scenario: &Scenario) -> Self {
+        let usual = if scenario.cluster.custom.is_some() { ERROR_TOLERANCE } else { 1.0 };
         Self {
             errors: scenario.pass.error_tolerance.unwrap_or(usual),
             latency: scenario.pass.latency_tolerance,
@@ -153,6 +151,10 @@ impl Baseline {
     /// Adds answers from between two trials.
     pub(super) fn extend(&mut self, answers: &Answers) {
         self.so_far = self.so_far.plus(Count { all: answers.ok + answers.failed, bad: answers.failed });
+    }
+
+    pub(super) fn has_errors(&self) -> bool {
+        self.start.bad > 0
     }
 
     pub(super) fn has_more_errors_than(&self, other: &Self) -> bool {

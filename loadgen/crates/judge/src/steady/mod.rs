@@ -17,8 +17,6 @@ pub use self::{
     baseline::{Baseline, Comparison, Confidence, Count, SLOWDOWN, Tolerance},
 };
 
-/// How much of the time before a trial shows what the system was like then, s.
-pub const BEFORE_TRIAL_S: f64 = 5.0;
 /// A request that is still undecided after this many times the answers that clear a flawless one stays so.
 const MAX_EFFORT: u64 = 10;
 
@@ -42,14 +40,24 @@ struct Expected {
     relapses: u64,
     /// Whether the load may rightly never send it.
     is_conditional: bool,
+    /// Whether it is a standard operation without a tolerance of the user's. How often those conflict depends on timing.
+    may_conflict: bool,
 }
 
 impl Expected {
     fn compare(&self, answers: &Answers, confidence: Confidence) -> Comparison {
         let any = Tolerance { errors: 1.0, latency: None };
-        let tolerance = self.baseline.map_or(any, |_| self.tolerance);
+        let baseline = self.baseline.filter(|baseline| !(self.may_conflict && baseline.has_errors()));
+        let tolerance = baseline.map_or(any, |_| self.tolerance);
+        // The trials of a data store are short, so between them its test begins at the first error.
+        let is_flawless = self.may_conflict
+            && confidence < Confidence::High
+            && answers.ok > 0
+            && self.relapses + answers.relapses == 0;
         match self.baseline.unwrap_or_default().compare(answers, tolerance, confidence, self.relapses) {
-            Comparison::TooFew if self.is_conditional && answers.ok >= answers.pending => Comparison::AsGood,
+            Comparison::TooFew if is_flawless || (self.is_conditional && answers.ok >= answers.pending) => {
+                Comparison::AsGood
+            }
             comparison => comparison,
         }
     }
@@ -77,7 +85,9 @@ impl<'a> Endpoints<'a> {
         sent.retain(|id| load.sends(*id) && !load.flows.contains_key(id) && !scenario.runs_commands());
         let expect = |id: OperationId| Expected {
             endpoint: (id, None),
-            tolerance: Tolerance::after_trial(scenario, id),
+            tolerance: Tolerance::after_trial(scenario),
+            may_conflict: id.built_in().is_some()
+                && scenario.pass.error_tolerance.or(scenario.pass.latency_tolerance).is_none(),
             baseline: None,
             relapses: 0,
             is_conditional: load.mix.get(&id).is_none_or(|weight| *weight == 0)
@@ -147,7 +157,7 @@ impl<'a> Endpoints<'a> {
 
     /// Whether a single success of each request is not enough.
     pub fn is_demanding(&self) -> bool {
-        self.expected.iter().any(|one| one.baseline.is_some() && !one.tolerance.is_any())
+        self.expected.iter().any(|one| one.baseline.is_some() && !one.tolerance.is_any() && !one.may_conflict)
     }
 
     /// How many requests it takes to show that any of them is dead.
@@ -237,6 +247,8 @@ mod tests {
 
     const SERVICE: &str = "client.http = { health.request = 'GET /', order.request = 'POST /orders' }";
 
+    const STORE: &str = "client.command = ['c']\nworkload.name = 'set'";
+
     /// Everything succeeds, except that these operations have these answers at the second node.
     fn period(scenario: &Scenario, names: &[&str], ok: u64, failed: u64) -> Vec<(Endpoint, Answers)> {
         let endpoints = scenario.load.mix.keys().flat_map(|id| [(*id, Some(0)), (*id, Some(1))]);
@@ -290,9 +302,7 @@ mod tests {
 
     #[test]
     fn errors_are_only_a_failure_if_there_were_none_before() {
-        for (client, name, ok) in
-            [(SERVICE, "order", 20), ("client.command = ['c']\nworkload.name = 'set'", "add", 0)]
-        {
+        for (client, name, ok) in [(SERVICE, "order", 20), (STORE, "add", 0), (STORE, "add", 20)] {
             let scenario = scenario(client);
             let works = ["", name].map(|failing_before| {
                 let mut endpoints = Endpoints::new(&scenario);

@@ -1,10 +1,9 @@
-//! Judges limits on operations and elections. `evaluation` judges all others in the same way, after it has analysed the
-//! faults.
+//! Measures what limits on operations, elections and resources refer to. The judge compares the values with them.
 
-mod exclusions;
 pub mod flows;
-mod judged;
+
 mod measured;
+mod overload;
 mod own_load;
 mod population;
 mod spans;
@@ -16,14 +15,11 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 pub use self::{
-    exclusions::{Exclusions, MAX_STALLED_SHARE, delays_can_break},
-    judged::Judged,
-    measured::{Measured, Range, decide},
+    measured::{Measured, Range},
+    overload::{CONTENDED_PERCENT, is_overloaded, mean, was_overloaded},
     own_load::own_load,
     population::Population,
-    stalls::{
-        CONTENDED_PERCENT, MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource, Stall, Stalls, without_majority,
-    },
+    stalls::{MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource, Stall, Stalls, without_majority},
 };
 use loadgen_scenario::Implied;
 

@@ -9,6 +9,7 @@ use loadgen_scenario::{Driver, OutcomeKind, Scenario, fault::FaultKind};
 
 use super::{
     LATEST_MS,
+    overload::is_overloaded,
     own_load::{cpu_bursts, own_load, write_bursts},
     spans::Spans,
 };
@@ -29,9 +30,7 @@ const QUEUEING: f64 = 0.1;
 const MAX_QUEUEING_S: f64 = 0.1;
 /// If a wait had more time than this without a stall, the system could have answered, s.
 const MAX_UNSTALLED_S: f64 = 0.1;
-/// From this pressure on, other programs compete for the processors, percent.
-pub const CONTENDED_PERCENT: f64 = 75.0;
-/// That explains latencies of up to this multiple.
+/// An overloaded machine explains latencies of up to this multiple.
 const CONTENDED_SLOWER: i64 = 10;
 /// An operation waits for a processor at most about this often, each time as long as the probe.
 const WAKE_UPS: f64 = 10.0;
@@ -101,7 +100,7 @@ pub struct Stalls {
     /// Whether a delay only excuses the operations that it hit. In earlier releases, the longest one excused all.
     is_strict: bool,
     /// Whether they may excuse any share of unanswered requests, as in earlier releases.
-    pub(super) excuses_any_loss: bool,
+    pub excuses_any_loss: bool,
     /// The length of the stages that are no warm-up, and how much of them is excluded, s.
     measured_s: (f64, f64),
 }
@@ -138,9 +137,8 @@ impl Stalls {
                     && (flushing.contains(stall.from_s) || covers(&flushing)))
         };
         let is_from_outside = |from_s: f64, to_s: f64| 2.0 * busy.overlap_s(from_s, to_s) < to_s - from_s;
-        let contended = of(MachineMetric::CpuPressurePercent).filter(|sample| {
-            sample.value >= CONTENDED_PERCENT && is_from_outside(sample.from_s, sample.to_s)
-        });
+        let contended = of(MachineMetric::CpuPressurePercent)
+            .filter(|sample| is_overloaded(sample.value) && is_from_outside(sample.from_s, sample.to_s));
         let contended = Spans::of(contended.map(|sample| (sample.from_s, sample.to_s)));
         let down = Spans::of(without_majority(events, scenario.cluster.nodes));
         let mut stalls: Vec<Stall> = [
@@ -202,7 +200,8 @@ impl Stalls {
         2.0 * self.longest_pause_ms() >= late_ms
     }
 
-    pub(super) fn longest_pause_ms(&self) -> f64 {
+    /// The longest time for which the load generator was held up.
+    pub fn longest_pause_ms(&self) -> f64 {
         self.pauses.iter().map(|(from_s, to_s)| (to_s - from_s) * 1e3).fold(0.0, f64::max)
     }
 
@@ -211,7 +210,7 @@ impl Stalls {
     }
 
     /// No stalls, by the same rules.
-    pub(super) fn cleared(&self) -> Self {
+    pub fn cleared(&self) -> Self {
         Self { is_strict: self.is_strict, ..Self::default() }
     }
 
@@ -288,7 +287,7 @@ impl Stalls {
     }
 
     /// Whether other programs ever competed for the CPU.
-    pub(super) fn has_contention(&self) -> bool {
+    pub fn has_contention(&self) -> bool {
         !self.contended.is_empty()
     }
 

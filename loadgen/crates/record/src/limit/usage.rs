@@ -1,13 +1,13 @@
-//! Judges limits on the resources of nodes. No delay excuses them. Pure.
+//! Measures limits on the resources of nodes. No delay excuses them. Pure.
 
 use loadgen_scenario::{Comparison, Limit, NodeResource, ResourceMetric, ResourceStatistic};
 
-use super::{LimitReport, Measured};
+use super::Measured;
 use crate::resources::{Resources, amount, growth_per_minute};
 
 impl Resources<'_> {
-    /// Judges a limit by the worst node; `None` if it is not about a resource.
-    pub fn judge(&self, limit: &Limit) -> Option<LimitReport> {
+    /// Measures a limit at the worst node; `None` if it is not about a resource.
+    pub fn measure(&self, limit: &Limit) -> Option<Measured> {
         let metric = limit.resource()?;
         let excess = |value: f64| match limit.comparison {
             Comparison::Less | Comparison::AtMost => value,
@@ -35,7 +35,7 @@ impl Resources<'_> {
                 }
             )),
         };
-        Some(measured.report(limit, false))
+        Some(measured)
     }
 
     fn value(&self, node: u64, metric: ResourceMetric) -> Option<f64> {

@@ -4,13 +4,13 @@ use std::{os::unix::ffi::OsStrExt as _, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
 use loadgen_console as console;
-use loadgen_judge::{Finding, Kind, Observations, Rule, rules, verdict::Verdict};
+use loadgen_judge::{Finding, Observations, Rule, rules, verdict};
 use loadgen_record::{
     Manifest,
     evidence::Evidence,
     excused::Excused,
     file,
-    limit::{Judged, LimitReport},
+    limit::LimitReport,
     problems::NodeProblem,
     properties::Properties,
     read_events, text,
@@ -20,7 +20,7 @@ use loadgen_scenario::Scenario;
 use veil_types::in_json;
 
 use super::unusable;
-use crate::summary::Summary;
+use crate::{limits::Judged, summary::Summary};
 
 /// Prints a summary of the run, whether its limits hold, and where it was recorded.
 pub(super) fn finish(folder: &Path, json: bool) -> ExitCode {
@@ -97,10 +97,8 @@ fn findings(folder: &Path, scenario: &Scenario, evidence: &Evidence) -> anyhow::
     Ok(findings)
 }
 
-/// Only a limit fails here. Any other finding may have an excuse that takes the whole analysis.
 fn exit_code(judged: &Judged, complete: bool) -> u8 {
-    let kinds = Vec::from_iter(judged.limits.iter().filter_map(rules::kind_of_limit));
-    Verdict::of(kinds.contains(&Kind::Limit), !complete || !kinds.is_empty()).exit_code()
+    verdict::without_analysis(&judged.limits, complete).exit_code()
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@
 //! the programs if either gets SIGKILL.
 
 use std::{
-    fs, io,
+    fs,
+    io::{self, Write as _},
     net::IpAddr,
     os::{
         fd::AsFd as _,
@@ -21,6 +22,7 @@ use loadgen_cluster::{
 };
 use loadgen_console as console;
 use loadgen_drivers::procfs::descendants;
+use loadgen_record::exits::{self, Exited, Status};
 use loadgen_sandbox::{
     network::{self, Host, Namespace},
     process::{self, Side},
@@ -51,8 +53,18 @@ pub(super) fn main(config: &Path) -> ExitCode {
     let is_job = launch.as_ref().is_ok_and(|launch| launch.is_job);
     launch.and_then(|launch| run(&launch)).unwrap_or_else(|error| {
         console::aside(console::sentence(&error));
+        // Only a node has its launch in a file, which is beside its log.
+        if let Some(exited) = error.downcast_ref::<Exited>().filter(|_| config != Path::new("-")) {
+            // Without it, a finding only lacks its cause.
+            let _ = record(&config.with_file_name(exits::FILE), exited);
+        }
         if is_job { NOT_STARTED.into() } else { ExitCode::FAILURE }
     })
+}
+
+fn record(path: &Path, exited: &Exited) -> io::Result<()> {
+    let line = serde_json::to_string(exited)? + "\n";
+    fs::File::options().create(true).append(true).open(path)?.write_all(line.as_bytes())
 }
 
 fn run(launch: &Launch) -> anyhow::Result<ExitCode> {
@@ -122,8 +134,8 @@ async fn supervise(launch: &Launch, side: Option<Side>) -> anyhow::Result<ExitCo
             }
             Ok(Some((pid, status))) => {
                 let program = started.iter().find(|(own, _)| *own == Some(pid)).map(|(_, program)| program);
-                if let (Some(program), Some(how)) = (program, failure(status, launch.is_attached)) {
-                    anyhow::bail!("{program} exited with {how}");
+                if let (Some(program), Some(status)) = (program, failure(status, launch.is_attached)) {
+                    return Err(Exited { line: format!("{program} exited with {status}"), status }.into());
                 }
             }
             Ok(None) => tokio::select! {
@@ -187,13 +199,11 @@ fn end_with_this_thread(command: &mut Command) {
 }
 
 /// How a program has failed, if it has. Only nodes are asked to end.
-fn failure(status: WaitStatus, is_attached: bool) -> Option<String> {
+fn failure(status: WaitStatus, is_attached: bool) -> Option<Status> {
     let was_asked = |signal: i32| !is_attached && REQUESTS.iter().any(|request| request.as_raw() == signal);
     match (status.exit_status(), status.terminating_signal()) {
-        (Some(code), _) => (code != 0 && !was_asked(code - 128)).then(|| format!("exit code {code}")),
-        (None, signal) => {
-            signal.filter(|signal| !was_asked(*signal)).map(|signal| format!("signal {signal}"))
-        }
+        (Some(code), _) => (code != 0 && !was_asked(code - 128)).then_some(Status::Code(code)),
+        (None, signal) => signal.filter(|signal| !was_asked(*signal)).map(Status::Signal),
     }
 }
 

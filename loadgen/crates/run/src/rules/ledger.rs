@@ -99,9 +99,9 @@ impl Ledger {
         .add_to(&mut self.excused);
     }
 
-    /// Whether there is something for which the only excuse is a doubt.
-    pub(super) fn has_doubt(&self) -> bool {
-        self.excused.iter().any(excuses::is_doubt)
+    /// How many incidents have only a doubt as their excuse.
+    pub(super) fn in_doubt(&self) -> u64 {
+        self.excused.iter().filter(|one| excuses::is_doubt(one)).map(|one| one.count).sum()
     }
 
     /// Records that a result is missing.

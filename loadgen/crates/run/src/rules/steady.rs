@@ -25,10 +25,14 @@ use crate::recovery::{Deadline, POLL_INTERVAL};
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 impl Rules {
-    /// Whether a property is violated for which `counts` holds, or a violation is in doubt.
+    /// Whether a property is violated for which `counts` holds.
     pub(crate) fn is_violated(&self, counts: impl Fn(&Property) -> bool) -> bool {
-        let ledger = self.runner.ledger();
-        ledger.has_doubt() || ledger.violated().any(counts)
+        self.runner.ledger().violated().any(counts)
+    }
+
+    /// How many deadlines were missed while the polling may have overloaded the system.
+    pub(crate) fn missed_in_overload(&self) -> u64 {
+        self.runner.ledger().in_doubt()
     }
 
     /// The violations in the logs and exit codes so far. They are recorded when the run ends.

@@ -28,6 +28,9 @@ const ASK_INTERVAL: Duration = Duration::from_millis(300);
 /// For how long requests that seem to work are watched. A time rather than a longer streak, which would take minutes at a low rate.
 const CONFIRMATION: Duration = Duration::from_secs(1);
 
+/// No wait for further answers begins later than this.
+const LONGEST_WATCH: Duration = Duration::from_secs(300);
+
 /// A system under load.
 pub(crate) struct Steady<'a> {
     pub(crate) load: &'a Load,
@@ -82,8 +85,15 @@ impl Steady<'_> {
     ) -> Result<(), Troubles> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
+            let missed = || self.rules.map(Rules::missed_in_overload);
+            let missed_before = missed();
             // Jobs that are stuck occupy the users that the requests need.
             self.until_deadlines_are_decided().await;
+            // New flows would keep that overload up.
+            if missed() > missed_before {
+                self.drain(limit / 3, stop).await;
+                self.pause_load(false);
+            }
             let mut found = self
                 .until_requests_work(endpoints, confidence.unwrap_or(Confidence::Provisional), limit)
                 .await;
@@ -175,7 +185,8 @@ impl Steady<'_> {
     ) -> Troubles {
         let mut found = self.watch(endpoints, confidence, limit / 3, true).await;
         for _ in 0..2 {
-            if found.is_empty() {
+            // A pause does not help where answers are only too few.
+            if found.iter().all(|one| one.state == State::Unknown && one.requests > 0 && one.failed == 0) {
                 break;
             }
             self.pause_load(true);
@@ -212,7 +223,7 @@ impl Steady<'_> {
             + Duration::from_secs_f64(4.0 * endpoints.requests_for_outage() as f64 / rate);
         let (mut deadline, mut asked) = (Deadline::after(limit.max(round)), Instant::now());
         let confirmation = if endpoints.is_demanding() { CONFIRMATION } else { Duration::ZERO };
-        let (mut first_worked, mut earlier) = (None, Vec::new());
+        let (began, mut first_worked, mut earlier) = (Instant::now(), None, Vec::new());
         loop {
             let period = self.observed().answers;
             let wanted = endpoints.wanted(&period, confidence);
@@ -220,7 +231,10 @@ impl Steady<'_> {
                 return endpoints.conclude(&period, confidence);
             }
             if deadline.has_passed() {
-                if !(may_extend && endpoints.needs_more(&period, &earlier, confidence)) {
+                if !(may_extend
+                    && began.elapsed() < LONGEST_WATCH
+                    && endpoints.needs_more(&period, &earlier, confidence))
+                {
                     return endpoints.conclude(&period, confidence);
                 }
                 (deadline, earlier) = (Deadline::after(limit.max(round)), period);

@@ -92,7 +92,7 @@ fn times_read_as_everywhere_else_and_are_exact_where_that_decides() {
 
     let told = |ms| {
         let measured = Measured::Between { value: Range::of(ms), shown: time(ms), samples: 1 };
-        measured.report(&below(50.0), false).shown
+        compare(&below(50.0), measured, false).shown
     };
     assert_eq!([50.3, 49.9, 62.4].map(told), ["50 ms, exactly 50.3 ms", "50 ms", "62 ms"]);
 }

@@ -116,9 +116,15 @@ fn hunt(script: &Script, scenario: &Scenario, accepted: &[String]) -> Conclusion
         }
         let mut is_failure = finding.is_failure();
         if is_failure && one.needs_control {
-            let seen = Vec::from_iter(control.findings.iter().map(found));
+            let those = |is_failure| {
+                Vec::from_iter(
+                    control.findings.iter().filter(|one| one.is_failure() == is_failure).map(found),
+                )
+            };
+            let (failures, doubts) = (those(true), those(false));
             let control = Control {
-                found: seen.iter().collect(),
+                failures: failures.iter().collect(),
+                doubts: doubts.iter().collect(),
                 errors: &control.errors,
                 has_ended_steady: control.has_ended_steady(),
             };

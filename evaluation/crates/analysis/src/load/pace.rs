@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use evaluation_run::RunDirectory;
 use loadgen_scenario::{OperationId, OutcomeKind};
 
-use crate::{load::Step, series::BUCKET_S, tally::Tally};
+use super::Step;
+use crate::{series::BUCKET_S, tally::Tally};
 
 /// What was due in some time, and what succeeded in it.
 #[derive(Debug, Clone, Copy, Default)]

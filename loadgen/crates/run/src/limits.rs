@@ -2,16 +2,21 @@
 
 use std::{cell::OnceCell, path::Path};
 
-use loadgen_scenario::{Implied, Limit, Metric, Scenario};
-
-use super::{Exclusions, LATEST_MS, LimitReport, Population, Recordings, Stalls, flows, unstalled_elections};
-use crate::{
-    Manifest, Operations, RecordError, file, read_events, read_machine_samples, read_node_samples,
+use loadgen_judge::{
+    excuses::{self, Circumstances},
+    limits::{Exclusions, compare},
+};
+use loadgen_record::{
+    Manifest, Operation, Operations, RecordError, file,
+    interruption::Interruption,
+    limit::{LimitReport, Population, Recordings, Stalls, flows, unstalled_elections},
+    read_events, read_machine_samples, read_node_samples,
     resources::{self, Resources},
     statistics::milliseconds,
     table::{Sorter, Storage},
     traffic::{self, read_flows},
 };
+use loadgen_scenario::{Limit, Metric, Scenario};
 
 /// The limits of a run. Those that need an analysis of its faults are not judged.
 #[derive(Debug, Clone, PartialEq)]
@@ -69,18 +74,15 @@ impl Judged {
         let resources = Resources { load: &scenario.load, nodes, samples, events: &events };
         let recordings =
             Recordings { scenario, manifest, machine, nodes, events: &events, operations: &[], end_s };
-        let stalls = Stalls::by_rules(recordings, operations, Manifest::has_earlier_rules(folder));
+        let has_earlier_rules = Manifest::has_earlier_rules(folder);
+        let stalls = Stalls::by_rules(recordings, operations, has_earlier_rules);
         let exclusions = Exclusions::of(&stalls);
         let measured = || operations.iter().filter(|operation| scenario.load.is_measured(operation.due_ns));
         let populations: [OnceCell<Population>; Exclusions::COUNT] = Default::default();
-        let latest_ms = milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3);
-        let is_late = latest_ms > LATEST_MS
-            && !stalls.locates(latest_ms)
-            && scenario.pass.implied.contains(&Implied::InTime);
         let ended = read_flows(&folder.join(file::FLOWS), scenario, storage)?;
         let judge = |limit: &Limit| {
-            let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
-                let is_due = |flow: &crate::Operation| scenario.load.is_measured(flow.due_ns);
+            exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
+                let is_due = |flow: &Operation| scenario.load.is_measured(flow.due_ns);
                 if let Some(measured) =
                     flows::measure(limit, ended.rows(), is_due, scenario, stalls, storage.precision())
                 {
@@ -91,17 +93,26 @@ impl Judged {
                     Metric::Elections => unstalled_elections(&events, stalls),
                     _ => populations[place].get_or_init(count).measure(limit),
                 }
-            });
-            if is_late && !report.holds && !report.undecided {
-                report.undecided = true;
-                report.shown.push_str(", but the load generator was late itself");
-            }
-            report
+            })
         };
-        let limits = known.into_iter().map(|limit| resources.judge(limit).unwrap_or_else(|| judge(limit)));
+        let limits = known.into_iter().map(|limit| {
+            resources.measure(limit).map_or_else(|| judge(limit), |measured| compare(limit, measured, false))
+        });
         let mut limits = Vec::from_iter(limits);
-        flows::excuse_lack_of_users(&mut limits, ended.rows(), scenario);
-        flows::excuse_unread(&mut limits, &traffic::read(folder)?, scenario);
+        let interruptions =
+            if manifest.interrupted.is_some() { Interruption::read(folder)? } else { Vec::new() };
+        let circumstances = Circumstances {
+            scenario,
+            interruption: interruptions.first().map(|first| first.cause),
+            flows: ended.rows(),
+            traffic: &traffic::read(folder)?,
+            stalls: &stalls,
+            latest_ms: milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3),
+            in_flight: 0,
+            at_best: &[],
+            starvation: excuses::starvation(&recordings, operations).filter(|_| !has_earlier_rules),
+        };
+        excuses::doubt_limits(&circumstances, &mut limits);
         Ok(Self { limits, not_judged })
     }
 
@@ -116,7 +127,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Call, Event, EventKind, HistoryRecord, HistoryWriter, Outcome, Reply, write_events};
+    use loadgen_record::{
+        Call, Event, EventKind, HistoryRecord, HistoryWriter, Outcome, Reply, write_events,
+    };
 
     const SCENARIO: &str = r#"version = 1
 [load]

@@ -4,14 +4,14 @@
 
 use std::ops::Range;
 
-use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
-    MachineMetric,
-    limit::{CONTENDED_PERCENT, LimitReport, delays_can_break},
+    MachineMetric, Operation,
+    limit::{Recordings, mean, was_overloaded},
+    table::Rows,
 };
 use loadgen_scenario::{Driver, OutcomeKind, custom::Source};
 
-use crate::failover::DECIDING_S;
+use super::DECIDING_S;
 
 /// Nodes that together use less are not limited by the CPU, percent of one core.
 const BUSY_PERCENT: f64 = 25.0;
@@ -25,69 +25,46 @@ const MIN_OK_RATIO: f64 = 0.05;
 /// If the nodes of a run were starved, how much of the CPUs other programs used, percent.
 ///
 /// In a run with faults, what a fault did could not be told from the overload, and would be excused with it.
-pub(super) fn starvation(run: &RunDirectory) -> Option<f64> {
-    if run.has_earlier_rules || !run.scenario.faults.is_empty() || !measures_the_whole_system(run) {
+pub fn starvation(run: &Recordings, operations: Rows<Operation>) -> Option<f64> {
+    if !run.scenario.faults.is_empty() || !measures_the_whole_system(run) {
         return None;
     }
-    taken_by_others(run, overload(run)?)
-}
-
-/// If the nodes were starved, leaves the broken limits undecided that overload can break.
-pub(super) fn excuse(reports: &mut [LimitReport], run: &RunDirectory) {
-    let Some(percent) = starvation(run) else { return };
-    // The written limits come first.
-    let mut written = run.scenario.pass.limits.iter();
-    for report in reports {
-        let depends_on_load = written
-            .next()
-            .is_none_or(|limit| limit.resource().is_none() && delays_can_break(limit, report.value));
-        if depends_on_load && !report.holds && !report.undecided {
-            report.undecided = true;
-            report.shown.push_str(&format!(", but other programs used {percent:.0} % of the CPUs"));
-        }
-    }
+    taken_by_others(run, &overload(run, operations)?)
 }
 
 /// Nodes that were already running, and the other services of a Compose project, look like other programs.
-fn measures_the_whole_system(run: &RunDirectory) -> bool {
+fn measures_the_whole_system(run: &Recordings) -> bool {
     let source = run.scenario.cluster.custom.as_ref().map(|custom| &custom.node.source);
     [Driver::Process.name(), Driver::Docker.name()].contains(&run.manifest.driver.as_str())
         && !matches!(source, Some(Source::Compose { .. }))
 }
 
 /// The time from the first failed request to the end of the load, if the system was slow then, and did not end up stuck.
-fn overload(run: &RunDirectory) -> Option<Range<f64>> {
+fn overload(run: &Recordings, operations: Rows<Operation>) -> Option<Range<f64>> {
     let is_ok = |request: &Operation| request.outcome == OutcomeKind::Ok;
-    let to_s = run.end_s();
-    let from_s = run.rows().due_between(0.0, to_s).iter().find(|request| !is_ok(request))?.due_s();
-    let requests = run.rows().due_between(from_s, to_s);
+    let to_s = run.end_s;
+    let from_s = operations.due_between(0.0, to_s).iter().find(|request| !is_ok(request))?.due_s();
+    let requests = operations.due_between(from_s, to_s);
     let slow_ns = run.scenario.load.timeout.mul_f64(SLOW_SHARE).as_nanos() as u64;
     let ok = requests.iter().filter(is_ok).count();
     let slow =
         requests.iter().filter(|request| is_ok(request) && request.latency_ns() >= Some(slow_ns)).count();
     let is_slow = 2 * slow > ok && ok as f64 >= MIN_OK_RATIO * requests.iter().count() as f64;
-    let still_answers = run.rows().due_between(to_s - DECIDING_S, to_s).iter().any(|one| is_ok(&one));
+    let still_answers = operations.due_between(to_s - DECIDING_S, to_s).iter().any(|one| is_ok(&one));
     (to_s - from_s >= DECIDING_S && is_slow && still_answers).then_some(from_s..to_s)
 }
 
 /// How much of the CPUs other programs used in some time, if busy nodes had to compete with them, percent.
-fn taken_by_others(run: &RunDirectory, span_s: Range<f64>) -> Option<f64> {
-    let machine = |metric| {
-        let samples = run.machine.iter().filter(|one| one.metric == metric && span_s.contains(&one.from_s));
-        mean(samples.map(|one| one.value))
-    };
+fn taken_by_others(run: &Recordings, span_s: &Range<f64>) -> Option<f64> {
+    let of_others = run.machine.iter().filter(|one| one.metric == MachineMetric::OtherCpuPercent);
+    let mut others = mean(of_others.filter(|one| span_s.contains(&one.from_s)).map(|one| one.value))?;
     let samples = run.nodes.iter().filter(|one| span_s.contains(&one.at_s));
     let nodes = mean(samples.map(|one| one.cpu_percent.into()))? * f64::from(run.scenario.cluster.nodes);
-    let mut others = machine(MachineMetric::OtherCpuPercent)?;
+
     // Containers are no child processes of the run.
     if run.manifest.driver == Driver::Docker.name() {
         others -= nodes / run.manifest.machine.cores.max(1) as f64;
     }
-    let is_contended = machine(MachineMetric::CpuPressurePercent)? >= CONTENDED_PERCENT;
-    (is_contended && nodes >= BUSY_PERCENT && others >= OTHERS_PERCENT).then_some(others)
-}
-
-fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
-    let (sum, count) = values.fold((0.0, 0.0), |(sum, count), value| (sum + value, count + 1.0));
-    (count > 0.0).then(|| sum / count)
+    (was_overloaded(run.machine, span_s) && nodes >= BUSY_PERCENT && others >= OTHERS_PERCENT)
+        .then_some(others)
 }

@@ -1,11 +1,18 @@
 //! What a search, such as a hunt, makes of the findings of its runs: which are accepted, and whether a fault is to blame.
 
-use std::collections::BTreeMap;
+mod conclusion;
 
-use loadgen_record::properties::{Modality, Source};
+use std::{collections::BTreeMap, time::Duration};
+
+use loadgen_record::{
+    excused::Excused,
+    interruption::Cause,
+    properties::{Modality, Source},
+};
 use loadgen_scenario::{Accepted, Fault, Scenario, custom::Driving};
 use serde::{Deserialize, Serialize};
 
+pub use self::conclusion::{Hunt, Replay, Spread};
 use crate::{Finding, Kind, Rule, Variant, steady::Count};
 
 /// A finding, as a run passes it to its search.
@@ -98,10 +105,43 @@ fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
     requests.get(name).is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))
 }
 
+/// Whether a finding says that a fault could not be carried out.
+pub fn is_fault_error(finding: &Finding) -> bool {
+    matches!(finding.variant, Some(Variant::Interruption(Cause::FaultFailed | Cause::NoTarget)))
+}
+
+/// Whether a finding is a failure in doubt, or something that was seen neither to work nor to fail. A run `has_problems` if a
+/// member was not back at its end.
+pub fn is_doubt(finding: &Finding, has_problems: bool) -> bool {
+    finding.doubt.is_some()
+        || (finding.kind == Kind::Undecided && (finding.rule == Rule::Steady || finding.violations > 0))
+        || (is_fault_error(finding) && has_problems)
+}
+
+/// Why a finding makes the lack of others meaningless, if it does. A fault that has failed or touched nothing does not spoil the
+/// other trials of its run.
+pub fn spoils_run(finding: &Finding, has_trials: bool) -> Option<String> {
+    match (finding.kind, &finding.rule) {
+        _ if is_fault_error(finding) && has_trials => None,
+        (Kind::Incomplete, _) => finding.evidence.first().cloned(),
+        (Kind::Undecided, Rule::Check(_) | Rule::Property(..)) => Some(finding.reason()),
+        _ => None,
+    }
+}
+
+/// How long a control has to be to show whether exits that a restart policy has excused in a run of this length merely coincided
+/// with its faults. If they come at random, three times their mean distance shows one with a probability of 95 %.
+pub fn control_for_exits(excused: &[Excused], length: Duration) -> Option<Duration> {
+    let exits = excused.iter().filter(|one| matches!(&*one.excuse, "lost_connection" | "slowed_down"));
+    Some(length.mul_f64((3.0 / exits.map(|one| one.count).min()? as f64).min(1.0)))
+}
+
 /// What a fresh copy has shown under as many requests, but without a fault.
 pub struct Control<'a> {
-    /// Its failures and doubts.
-    pub found: Vec<&'a Found>,
+    /// Its failures.
+    pub failures: Vec<&'a Found>,
+    /// What it has left in doubt.
+    pub doubts: Vec<&'a Found>,
     /// The errors of each request.
     pub errors: &'a BTreeMap<String, Count>,
     /// Whether it has worked until its planned end.
@@ -123,7 +163,8 @@ pub enum Blame {
 pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
     let unchecked = |why: &str| Blame::Unknown(format!("{}, but {why}", failure.text));
     let Some(control) = control else { return unchecked("no control without faults was run") };
-    if let Some(same) = control.found.iter().find(|one| failure.has_signature(&one.signature)) {
+    let is_same = |one: &&&Found| failure.has_signature(&one.signature);
+    if let Some(same) = control.failures.iter().find(is_same) {
         let advice = "the load alone causes that, as when it uses up a quota";
         return if failure.is_slowness {
             Blame::Age
@@ -131,8 +172,12 @@ pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
             Blame::Unknown(format!("{}; {advice}", same.text))
         };
     }
+    if let Some(same) = control.doubts.iter().find(is_same) {
+        return Blame::Unknown(same.text.clone());
+    }
     if !control.has_ended_steady {
-        let first = control.found.first().map(|one| format!(": {}", one.text)).unwrap_or_default();
+        let first = control.failures.iter().chain(&control.doubts).next();
+        let first = first.map(|one| format!(": {}", one.text)).unwrap_or_default();
         return unchecked(&format!("a control without faults did not work to its end either{first}"));
     }
     match failure.errors.as_ref().and_then(|(name, own)| Some((name, own, *control.errors.get(name)?))) {

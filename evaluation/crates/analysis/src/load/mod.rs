@@ -3,12 +3,14 @@
 //! A request belongs to the period in which it was *due*, whether it was shed or answered late. Only throughput is different:
 //! it counts a success in the period in which it *arrived*, so it cannot exceed what the system can do.
 
+mod pace;
+
 use std::collections::BTreeMap;
 
 use evaluation_run::RunDirectory;
 use loadgen_scenario::{OperationId, OutcomeKind};
 
-use crate::{pace, tally::Tally};
+use crate::tally::Tally;
 
 /// A ramp is measured in steps of this length, s.
 const STEP_S: f64 = 5.0;
