@@ -57,12 +57,10 @@ impl Search {
             }
         }
         if let Some(control) = &mut control {
-            let is_own = |one: &Finding| {
-                !one.is_lateness && outcome.doubts.iter().all(|doubt| doubt.signature != one.signature)
-            };
+            control.forget_lateness();
+            let is_own = |one: &Finding| outcome.doubts.iter().all(|doubt| doubt.signature != one.signature);
             control.findings.retain(is_own);
             control.doubts.retain(is_own);
-            control.undecided = None;
         }
     }
 }

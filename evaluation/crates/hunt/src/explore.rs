@@ -192,8 +192,8 @@ impl Hunt<'_> {
             ));
         }
         let text = trial.as_deref().map(|trial| describe_all(trial, &self.search.planner.known.base.cluster));
-        let control =
-            matches!(run.purpose, Purpose::Control(..)).then(|| "a control without faults".to_owned());
+        let control = matches!(run.purpose, Purpose::Control(..) | Purpose::ExitControl(_))
+            .then(|| "a control without faults".to_owned());
         self.show(Some(control.or(text).unwrap_or("checking the run".to_owned())));
         Some(plan::with_faults(&run.plan.scenario, &trial?))
     }

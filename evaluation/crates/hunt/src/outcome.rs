@@ -189,6 +189,13 @@ impl Outcome {
         self.errors.values().map(|count| count.all).sum()
     }
 
+    /// Leaves what is wrong whatever the age of the system. A control has no other findings of its own.
+    pub(crate) fn forget_lateness(&mut self) {
+        self.findings.retain(|one| !one.is_lateness);
+        self.doubts.retain(|one| !one.is_lateness);
+        self.undecided = None;
+    }
+
     /// What it shows as a control.
     pub(crate) fn as_control(&self) -> Control<'_> {
         Control {

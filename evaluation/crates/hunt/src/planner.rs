@@ -50,6 +50,8 @@ pub(crate) enum Purpose {
     Repeat,
     /// It has no faults, and lasts until it has sent the requests that another run has sent in this time.
     Control(u64, Duration),
+    /// It has no faults for this long, to show whether members also exit without them.
+    ExitControl(Duration),
 }
 
 impl Purpose {
@@ -269,6 +271,9 @@ impl Planner {
             };
             return is_due.then(Vec::new);
         }
+        if let Purpose::ExitControl(length) = run.purpose {
+            return (status.elapsed_s < length.as_secs_f64()).then(Vec::new);
+        }
         // A run that has started gets a trial, and a doubt gets its answer.
         let is_needed = run.faults.is_empty() || run.purpose.is_follow_up();
         if !is_needed && (left.is_zero() || status.operations >= MAX_RUN.1 || run.faults.len() >= MAX_RUN.2) {
@@ -405,7 +410,11 @@ impl Planner {
                 outcome.inspect(|outcome| account.strategy.hear(&News::Ended(outcome), &self.known));
             }
             Purpose::IsolationAgain => return,
-            Purpose::Search | Purpose::Retry(_) | Purpose::Repeat | Purpose::Control(..) => {}
+            Purpose::Search
+            | Purpose::Retry(_)
+            | Purpose::Repeat
+            | Purpose::Control(..)
+            | Purpose::ExitControl(_) => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());
         self.known.leak.learn(

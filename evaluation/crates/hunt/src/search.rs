@@ -38,8 +38,6 @@ pub(crate) struct Search {
     members: Option<Members>,
     /// The accepted findings whose trials were repeated alone.
     repeated: BTreeSet<(String, BTreeSet<Trigger>)>,
-    /// Whether excused exits have had their control.
-    has_controlled_exits: bool,
     /// When the system first worked, s. Building and pulling images is no part of the time limit.
     pub(crate) ready_s: Option<f64>,
 }
@@ -70,7 +68,7 @@ impl Search {
             inventory,
             members: None,
             repeated: BTreeSet::new(),
-            has_controlled_exits: false,
+
             ready_s: None,
         };
         search.choose_faults(!search.inventory.has_project())?;
@@ -186,12 +184,17 @@ impl Search {
     /// Counts a run. Returns whether it was decided, and its new findings with their indexes.
     pub(crate) fn add(&mut self, run: &mut Run, outcome: &mut Outcome) -> (bool, Vec<(usize, Finding)>) {
         let left = self.left();
-        let Self { planner, summary, repeated, has_controlled_exits, .. } = self;
+        let Self { planner, summary, repeated, .. } = self;
         // The run may have ended before a trial that it had been given.
         run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
         planner.learn(run, Some(outcome));
         if run.purpose.is_isolation() {
             return (self.add_isolation(run, outcome), Vec::new());
+        }
+        if let Purpose::ExitControl(length) = run.purpose {
+            outcome.forget_lateness();
+            summary.lacks_exit_control =
+                Some(outcome.load_s < length.as_secs_f64() && outcome.findings.is_empty());
         }
         summary.call_points.update(&planner.known.calls, planner.known.settings.shard);
         summary.findings.uncover(outcome, &run.faults);
@@ -225,9 +228,10 @@ impl Search {
         // Faults follow one another so closely that they would excuse every exit, whatever its cause.
         if let Some(length) = control_for_exits(&outcome.excused, Duration::from_secs_f64(outcome.load_s))
             && !planner.known.base.cluster.is_running()
-            && !std::mem::replace(has_controlled_exits, true)
+            && summary.lacks_exit_control.is_none()
         {
-            let purpose = Purpose::Control(0, length.min(planner.known.settings.time_limit / 4));
+            summary.lacks_exit_control = Some(true);
+            let purpose = Purpose::ExitControl(length.min(planner.known.settings.time_limit / 4));
             planner.queue.push_back((
                 purpose,
                 Plan { trials: [].into(), length: Some(Duration::ZERO), ..run.plan.clone() },

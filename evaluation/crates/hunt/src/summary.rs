@@ -76,6 +76,9 @@ pub(crate) struct Summary {
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
+    /// Whether the control of excused exits has yet to end; `None` if they need none.
+    #[serde(skip)]
+    pub(crate) lacks_exit_control: Option<bool>,
     /// Whether the workload has a checker.
     #[serde(skip)]
     pub(crate) checks_history: bool,
@@ -132,6 +135,7 @@ impl Summary {
             interrupted: self.interrupted.as_deref(),
             open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
             checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
+            has_unchecked_exits: self.lacks_exit_control == Some(true),
             has_faults: !self.decided.is_empty(),
             spread: self.coverage.spread(&self.decided),
             unanswered: self.properties.unanswered(),

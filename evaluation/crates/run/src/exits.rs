@@ -110,7 +110,7 @@ fn last_lines(
 /// Unless it `has_exited`, a member may only be slow, and its errors harmless.
 fn explain(lines: &[LogLine], exits: &[Exited], has_exited: bool) -> Option<Exit> {
     let status =
-        |line: &LogLine| exits.iter().find(|exit| line.text.ends_with(&exit.line)).map(|exit| exit.status);
+        |line: &LogLine| exits.iter().find(|exit| line.text.ends_with(&exit.line)).map(|exit| &exit.status);
     let (last, earlier) = lines.split_last()?;
     let lines = &lines[earlier.iter().rposition(|line| status(line).is_some()).map_or(0, |at| at + 1)..];
     let status = status(last);
@@ -122,7 +122,9 @@ fn explain(lines: &[LogLine], exits: &[Exited], has_exited: bool) -> Option<Exit
             .filter(|(_, one)| one.severity >= least)
             .map(|(at, one)| (from + at, one))
     };
-    let is_deliberate = status.map_or(has_exited, |status| matches!(status, Status::Code(_)));
+    let is_deliberate = status.map_or(has_exited, |status| {
+        matches!(status, Status::Code(_) | Status::Logged { has_code: true, .. })
+    });
     let least = if is_deliberate { Severity::Trouble } else { Severity::Fatal };
     let last_words = || {
         within(AT_ONCE_S, Severity::Routine).filter(|(at, one)| {

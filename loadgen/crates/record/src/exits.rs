@@ -8,13 +8,21 @@ use serde::{Deserialize, Serialize};
 pub const FILE: &str = "log.exits";
 
 /// How a program has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
     /// It exited with this code.
     Code(i32),
     /// This signal ended it.
     Signal(i32),
+    /// The log of an earlier release says so.
+    #[serde(skip)]
+    Logged {
+        /// Its words.
+        text: String,
+        /// Whether they name an exit code.
+        has_code: bool,
+    },
 }
 
 impl fmt::Display for Status {
@@ -22,6 +30,7 @@ impl fmt::Display for Status {
         match self {
             Self::Code(code) => write!(f, "exit code {code}"),
             Self::Signal(signal) => write!(f, "signal {signal}"),
+            Self::Logged { text, .. } => f.write_str(text),
         }
     }
 }

@@ -36,11 +36,7 @@ pub fn is_up_to_0_1_5(manifest: &Manifest) -> bool {
 /// The exit that a line of a node's log reports. Releases up to 0.1.5 wrote no `log.exits`.
 pub fn exit(line: &str) -> Option<Exited> {
     let (_, how) = line.split_once(" exited with ").filter(|(program, _)| !program.contains(' '))?;
-    let status = match how.rsplit_once(' ')? {
-        ("exit code", code) => Status::Code(code.parse().ok()?),
-        ("signal", signal) => Status::Signal(signal.parse().ok()?),
-        _ => return None,
-    };
+    let status = Status::Logged { text: how.to_owned(), has_code: how.contains("code") };
     Some(Exited { line: line.to_owned(), status })
 }
 

@@ -48,7 +48,7 @@ fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<
     }
     let is_in_flight = |operation: &Operation| operation.sent_ns().is_some() && operation.done_ns().is_none();
     let in_flight = run.all_rows().iter().filter(is_in_flight).count();
-    let at_best = (in_flight > 0).then(|| {
+    let mut at_best = (in_flight > 0).then(|| {
         let end_ns = run.all_rows().iter().filter_map(|one| one.done_ns().or(one.sent_ns())).max();
         let answered =
             |one: Operation| Operation::new(one.kind, OutcomeKind::Ok, one.due_ns, one.sent_ns(), end_ns);
@@ -65,10 +65,12 @@ fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<
         stalls: &run.stalls(),
         latest_ms: implied::in_time(run).value.unwrap_or_default(),
         in_flight,
-        at_best: &at_best.unwrap_or_default(),
-        starvation,
+        at_best: &[],
+        starvation: None,
     };
-    excuses::doubt_limits(&circumstances, &mut reports);
+    let at_best = at_best.get_or_insert_default();
+    excuses::doubt_limits(&circumstances, at_best);
+    excuses::doubt_limits(&Circumstances { at_best, starvation, ..circumstances }, &mut reports);
     reports
 }
 

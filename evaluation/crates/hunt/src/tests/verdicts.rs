@@ -107,10 +107,17 @@ fn exits_that_a_policy_excuses_get_one_control() {
         );
     }
     let controls = search.planner.queue.iter().filter_map(|(purpose, _)| match purpose {
-        Purpose::Control(_, length) => Some(length.as_secs_f64().round()),
+        Purpose::ExitControl(length) => Some(length.as_secs_f64().round()),
         _ => None,
     });
     assert_eq!(Vec::from_iter(controls), [10.0]);
+    assert!(search.summary.verdict().1.unwrap().contains("a control without faults"));
+
+    let slow = Finding { signature: "slow".to_owned(), is_lateness: true, ..Finding::default() };
+    let mut control = search.planner.next_run().unwrap();
+    let (_, new) =
+        search.add(&mut control, &mut Outcome { findings: vec![slow], load_s: 11.0, ..Outcome::default() });
+    assert!(new.is_empty() && search.summary.lacks_exit_control == Some(false));
 }
 
 #[test]

@@ -125,6 +125,8 @@ pub enum Symptom<'a> {
         latency_s: f64,
         /// The lowest latency of any such poll, s.
         fastest_s: f64,
+        /// Whether polling may have overloaded the system earlier in the run.
+        follows_overload: bool,
     },
 }
 
@@ -198,8 +200,10 @@ pub(super) fn command_is_disturbed(incident: &Incident, hit: &Hit) -> bool {
 }
 
 pub(super) fn polls_overload(incident: &Incident) -> bool {
-    let Symptom::MissedDeadline { status, latency_s, fastest_s } = incident.symptom else { return false };
-    matches!(status, 429 | 503) || latency_s > QUEUED_S.max(SLOWDOWN * fastest_s)
+    let Symptom::MissedDeadline { status, latency_s, fastest_s, follows_overload } = incident.symptom else {
+        return false;
+    };
+    follows_overload || matches!(status, 429 | 503) || latency_s > QUEUED_S.max(SLOWDOWN * fastest_s)
 }
 
 #[cfg(test)]
@@ -270,7 +274,7 @@ mod tests {
             (200, 0.9, 0.02, true),
             (503, 0.0, 0.0, true),
         ] {
-            let symptom = Symptom::MissedDeadline { status, latency_s, fastest_s };
+            let symptom = Symptom::MissedDeadline { status, latency_s, fastest_s, follows_overload: false };
             let excuse = explain(&Incident { member: None, at: Duration::from_secs(9), symptom }, &[]);
             assert_eq!(excuse.is_some(), is_excused, "{symptom:?}");
         }

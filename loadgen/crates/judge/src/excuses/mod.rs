@@ -191,8 +191,8 @@ pub const EXCUSES: [Excuse; 29] = [
         name: "own_polling",
         effect: Effect::Doubt,
         scope: Scope::NoFault,
-        bound: Bound::Until("the deadline"),
-        about: "A flow misses its deadline, and its last polls got 429 or 503, or took over 250 ms and ten times as long as the fastest.",
+        bound: RUN_ENDS,
+        about: "A flow misses its deadline, and its last polls got 429 or 503, or took over 250 ms and ten times as long as the fastest. Later flows may have queued behind those.",
         test: Test::Alone(incidents::polls_overload),
     },
     Excuse {
@@ -366,11 +366,11 @@ pub fn explain(incident: &Incident, hits: &[Hit]) -> Option<(&'static Excuse, Op
     })
 }
 
-/// Why delays leave a limit undecided, if they do.
-pub(crate) fn for_delayed(case: &Delayed) -> Option<String> {
+/// The excuse with which delays leave a limit undecided, and what that adds to its value.
+pub(crate) fn for_delayed(case: &Delayed) -> Option<(&'static str, String)> {
     let applies = !case.judged.holds && limits::delays_can_break(case.limit, case.judged.value);
     EXCUSES.iter().find_map(|excuse| match excuse.test {
-        Test::Delay(grounds) if applies => grounds(case),
+        Test::Delay(grounds) if applies => Some((excuse.name, grounds(case)?)),
         _ => None,
     })
 }

@@ -65,10 +65,11 @@ impl Exclusions {
             without_delays: &|| report(2),
         };
         let pause_ms = stalls.longest_pause_ms();
-        if let Some(why) = excuses::for_delayed(&delayed) {
-            judged.undecided = true;
-            judged.shown += &why;
-        } else if was_decided && judged.undecided && pause_ms > LATEST_MS {
+        let doubt = excuses::for_delayed(&delayed);
+        let names_pause = doubt.as_ref().is_some_and(|(excuse, _)| *excuse == "delayed_requests");
+        judged.undecided |= doubt.is_some();
+        judged.shown.extend(doubt.map(|(_, why)| why));
+        if was_decided && judged.undecided && pause_ms > LATEST_MS && !names_pause {
             judged.shown += &format!("; the load generator was up to {} late itself", time(pause_ms));
         }
         judged

@@ -58,6 +58,8 @@ pub struct Hunt<'a> {
     pub open_doubt: Option<&'a str>,
     /// Whether limits were dropped from a scenario that checks nothing else.
     pub checks_nothing: bool,
+    /// Whether the control of excused exits has not come to its end.
+    pub has_unchecked_exits: bool,
     /// Whether any fault took effect in a decided run.
     pub has_faults: bool,
     /// Where they did.
@@ -77,6 +79,10 @@ impl Hunt<'_> {
             when(failures > 0, &format!("{} in {}", counted(failures, "finding"), counted(runs, "run"))),
             self.interrupted.or(self.open_doubt).map(str::to_owned),
             when(runs == 0, "no run ended in time; raise --time-limit"),
+            when(
+                self.has_unchecked_exits,
+                "members have exited, and a control without faults did not work to its end",
+            ),
             when(self.checks_nothing, ONLY_LIMITS),
             when(!self.has_faults, "no fault took effect in a decided run"),
             when(2 * undecided > runs, &format!("{undecided} of {runs} runs were undecided")),

@@ -153,8 +153,9 @@ impl Baseline {
         self.so_far = self.so_far.plus(Count { all: answers.ok + answers.failed, bad: answers.failed });
     }
 
-    pub(super) fn has_errors(&self) -> bool {
-        self.start.bad > 0
+    /// Whether it has no errors, and enough answers for that to be no luck.
+    pub(super) fn is_flawless(&self, tolerance: Tolerance) -> bool {
+        self.start.bad == 0 && self.start.all >= tolerance.successes()
     }
 
     pub(super) fn has_more_errors_than(&self, other: &Self) -> bool {

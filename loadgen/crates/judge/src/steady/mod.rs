@@ -47,11 +47,12 @@ struct Expected {
 impl Expected {
     fn compare(&self, answers: &Answers, confidence: Confidence) -> Comparison {
         let any = Tolerance { errors: 1.0, latency: None };
-        let baseline = self.baseline.filter(|baseline| !(self.may_conflict && baseline.has_errors()));
+        let baseline =
+            self.baseline.filter(|baseline| !self.may_conflict || baseline.is_flawless(self.tolerance));
         let tolerance = baseline.map_or(any, |_| self.tolerance);
         // The trials of a data store are short, so between them its test begins at the first error.
         let is_flawless = self.may_conflict
-            && confidence < Confidence::High
+            && confidence == Confidence::Provisional
             && answers.ok > 0
             && self.relapses + answers.relapses == 0;
         match self.baseline.unwrap_or_default().compare(answers, tolerance, confidence, self.relapses) {

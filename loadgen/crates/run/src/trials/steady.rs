@@ -85,21 +85,14 @@ impl Steady<'_> {
     ) -> Result<(), Troubles> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
-            let missed = || self.rules.map(Rules::missed_in_overload);
-            let missed_before = missed();
             // Jobs that are stuck occupy the users that the requests need.
-            self.until_deadlines_are_decided().await;
-            // New flows would keep that overload up.
-            if missed() > missed_before {
-                self.drain(limit / 3, stop).await;
-                self.pause_load(false);
-            }
+            self.until_deadlines_are_decided(limit, stop).await;
             let mut found = self
                 .until_requests_work(endpoints, confidence.unwrap_or(Confidence::Provisional), limit)
                 .await;
             self.tell(Control::Ask(Vec::new()));
             if found.is_empty() {
-                self.until_deadlines_are_decided().await;
+                self.until_deadlines_are_decided(limit, stop).await;
             }
             if let Some(rules) = self.rules {
                 found.extend(rules.until_commands_succeed(limit, confidence.is_none()).await);
@@ -165,14 +158,21 @@ impl Steady<'_> {
     }
 
     /// Waits for the flows with a deadline that are in progress. The next fault would restart their time.
-    async fn until_deadlines_are_decided(&self) {
+    async fn until_deadlines_are_decided(&self, limit: Duration, stop: &watch::Receiver<bool>) {
         if !self.has_deadlines {
             return;
         }
+        let missed = || self.rules.map(Rules::missed_in_overload);
+        let missed_before = missed();
         self.watch_anew();
         sleep(2 * REPORT_PERIOD).await;
         while self.observed().earlier_flows.with_deadline > 0 {
             sleep(POLL_INTERVAL).await;
+        }
+        // New flows would keep that overload up.
+        if missed() > missed_before {
+            self.drain(limit / 3, stop).await;
+            self.pause_load(false);
         }
     }
 
