@@ -75,6 +75,8 @@ impl Interceptor {
     }
 
     fn update_rules(&self, direction: Direction) -> io::Result<()> {
+        // Loss and rates apply to single segments. Observing does not need them.
+        self.queue.set_segmented(!self.diverted.is_empty())?;
         let diverted =
             self.peers.iter().filter(|(_, peer)| self.diverted.contains(&self.link(direction, **peer)));
         let addresses = Vec::from_iter(diverted.map(|(address, _)| *address));
@@ -114,7 +116,10 @@ impl Wire for Interceptor {
                 continue;
             };
             let is_routable = !matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-            packet.is_copyable = direction == Direction::Out && is_routable && packet.segment().is_some();
+            packet.is_copyable = direction == Direction::Out
+                && is_routable
+                && !ticket.is_offloaded
+                && packet.segment().is_some();
             packet.ticket = Some(ticket);
             return Some((self.link(direction, peer), packet));
         }

@@ -135,7 +135,7 @@ impl Rules {
     }
 }
 
-/// The packets that the rules have selected. The kernel segments and checksums them, and holds each until its verdict.
+/// The packets that the rules have selected. The kernel holds each until its verdict.
 pub(super) struct PacketQueue {
     socket: Arc<OwnedFd>,
     buffer: Vec<u8>,
@@ -154,6 +154,18 @@ impl PacketQueue {
         Ok(Self { socket: Arc::new(socket), buffer: vec![0; 128 << 10] })
     }
 
+    /// Whether the kernel segments packets and computes their checksums first. Without that, one stands for up to 64 KiB.
+    pub(super) fn set_segmented(&self, is_segmented: bool) -> io::Result<()> {
+        let flags = if is_segmented { 0 } else { libc::NFQA_CFG_F_GSO };
+        let settings = [
+            attribute(libc::NFQA_CFG_MASK as u16, &number(libc::NFQA_CFG_F_GSO)),
+            attribute(libc::NFQA_CFG_FLAGS as u16, &number(flags)),
+        ];
+        // Reading an answer here would take packets from the queue.
+        rustix::io::write(&self.socket, &queue_message(libc::NFQNL_MSG_CONFIG, &settings.concat()))?;
+        Ok(())
+    }
+
     /// The next packet, if one has arrived.
     pub(super) fn receive(&mut self) -> Option<(Direction, Vec<u8>, Ticket)> {
         loop {
@@ -166,7 +178,11 @@ impl PacketQueue {
             let attributes = received.get(HEADER + 4..)?;
             let [id @ .., _, _, hook] =
                 *find_attribute(attributes, libc::NFQA_PACKET_HDR as u16)?.first_chunk::<7>()?;
-            let ticket = Ticket { socket: self.socket.clone(), id, verdict: libc::NF_DROP };
+            let info = find_attribute(attributes, libc::NFQA_SKB_INFO as u16).and_then(<[u8]>::first_chunk);
+            let is_offloaded = info.is_some_and(|info| {
+                i32::from_be_bytes(*info) & (libc::NFQA_SKB_GSO | libc::NFQA_SKB_CSUMNOTREADY) != 0
+            });
+            let ticket = Ticket { socket: self.socket.clone(), id, verdict: libc::NF_DROP, is_offloaded };
             let direction =
                 if i32::from(hook) == Direction::In.hook() { Direction::In } else { Direction::Out };
             return Some((
@@ -190,6 +206,8 @@ pub(super) struct Ticket {
     socket: Arc<OwnedFd>,
     id: [u8; 4],
     verdict: i32,
+    /// Whether it is yet to be segmented, or to get its checksum.
+    pub(super) is_offloaded: bool,
 }
 
 impl Ticket {
