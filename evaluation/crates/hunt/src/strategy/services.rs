@@ -121,6 +121,7 @@ impl Strategy for Services {
                 is_covered,
                 (turn * 1e3) as u64,
                 self.count(Some(kind), Some(member)),
+                self.count(None, Some(member)),
             )
         });
         self.untouched(known).into_iter().chain(pairs).find_map(|(kind, member)| {
