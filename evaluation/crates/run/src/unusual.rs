@@ -39,8 +39,14 @@ pub struct Unusual {
     pub last: Option<(f64, Severity)>,
 }
 
-/// Searches the run directory `folder`. `span_s` goes from the fault to the finding.
-pub fn search(folder: &Path, run: &RunDirectory, span_s: &Range<f64>, values: &[&str]) -> Vec<Unusual> {
+/// Searches the run directory `folder`. `span_s` goes from the fault to the finding, and `hit` has the services of that fault.
+pub fn search(
+    folder: &Path,
+    run: &RunDirectory,
+    span_s: &Range<f64>,
+    values: &[&str],
+    hit: &[String],
+) -> Vec<Unusual> {
     let began = run.manifest.load_began.as_deref().and_then(|text| humantime::parse_rfc3339(text).ok());
     let faults = run.events.iter().filter(|event| event.event == EventKind::Fault);
     let calm_until_s = faults.map(|event| event.invoked_s).fold(span_s.start, f64::min);
@@ -50,20 +56,20 @@ pub fn search(folder: &Path, run: &RunDirectory, span_s: &Range<f64>, values: &[
         let path = format!("nodes/{name}/log.txt");
         let node = run.manifest.nodes.iter().find(|node| node.log.as_ref() == Some(&path));
         let service = node.map_or(name, |node| run.service_name(node.id));
-        Some(Unusual {
-            service,
-            ..select(timed_lines(folder, Path::new(&path), 0, began?), calm_until_s, span_s, values)
-        })
+        let lines = timed_lines(folder, Path::new(&path), 0, began?);
+        let found = select(lines, calm_until_s, span_s, values, hit.contains(&service));
+        Some(Unusual { service, ..found })
     });
     logs.collect()
 }
 
-/// A message is new if it did not come before the first fault of the run.
+/// A message is new if it did not come before the first fault of the run. Of a service that `was_hit`, every error counts.
 fn select(
     lines: impl Iterator<Item = LogLine>,
     calm_until_s: f64,
     span_s: &Range<f64>,
     values: &[&str],
+    was_hit: bool,
 ) -> Unusual {
     let (mut found, mut usual, mut new) = (Unusual::default(), BTreeSet::new(), BTreeMap::new());
     for (place, mut line) in lines.enumerate().filter(|(_, line)| line.at_s <= span_s.end) {
@@ -75,7 +81,7 @@ fn select(
         // An error may also have come while the services were starting.
         if line.at_s < calm_until_s
             && usual.len() < MAX_MESSAGES
-            && (line.at_s >= 0.0 || severity == Severity::Routine)
+            && ((line.at_s >= 0.0 && !was_hit) || severity == Severity::Routine)
         {
             usual.insert(gist.clone());
         }
@@ -137,7 +143,7 @@ mod tests {
         ];
         let lines =
             (0..).zip(log).map(|(at_s, text)| LogLine { at_s: at_s.into(), node: 0, text: text.into() });
-        let found = select(lines, 2.0, &(3.0..5.0), &["17"]);
+        let found = select(lines, 2.0, &(3.0..5.0), &["17"], false);
         let shown = Vec::from_iter(found.lines.iter().map(|(line, count)| (&*line.text, *count)));
         assert_eq!(shown, [("job 17 done", 1), ("lost link 2", 2)]);
     }

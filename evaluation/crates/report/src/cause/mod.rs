@@ -42,7 +42,7 @@ pub(crate) struct Cause {
 
 impl Cause {
     pub(crate) const ABOUT_LOGS: &str =
-        "From all services, the lines that are new or mention the counter-example:";
+        "The lines that are new or mention the counter-example, and the errors of the service that was hit:";
 
     /// That of the run in `folder`, if it has failed, and has services or calls.
     pub(crate) fn of(folder: &Path, run: &RunDirectory, assessment: &Assessment) -> Option<Self> {
@@ -61,7 +61,9 @@ impl Cause {
         let until_s = finding.span_s.map_or(run.end_s(), |span| {
             span.1.max(faults.last().and_then(|last| last.healed_s).unwrap_or(0.0))
         });
-        let logs = unusual::search(folder, run, &(fault_s..until_s + DELAY_S), &values(finding));
+        let hit =
+            Vec::from_iter(faults.iter().flat_map(|fault| &fault.nodes).map(|id| run.service_name(*id)));
+        let logs = unusual::search(folder, run, &(fault_s..until_s + DELAY_S), &values(finding), &hit);
         // Of many faults, none is known to be the cause.
         let shown = faults.last().filter(|_| faults.len() <= 2);
         let mut steps = shown.and_then(|fault| calls::steps(run, fault));
