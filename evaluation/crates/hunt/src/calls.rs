@@ -35,6 +35,8 @@ pub(crate) struct Known {
     pub(crate) cause: Option<Fault>,
     /// How often in a row a fault has waited for the call in vain.
     pub(crate) misses: u32,
+    /// Whether it is a message that gets no reply, or a delivery.
+    pub(crate) is_one_way: bool,
     is_regular: bool,
     is_merged: bool,
 }
@@ -51,7 +53,10 @@ impl CallPoints {
             status.calls.iter().filter(|row| row.access == Access::Read).map(|row| &row.name),
         );
         for row in status.calls.iter().filter(|row| row.caller != CLIENTS && row.count > row.pipelined) {
-            for phase in [Phase::Request, Phase::Reply] {
+            for phase in [Phase::Request, Phase::Reply]
+                .into_iter()
+                .filter(|phase| row.only.is_none_or(|only| only == *phase))
+            {
                 if let Some(known) = self.add(row.point(phase), row, faults) {
                     (known.interval_s, known.follows_read) =
                         (elapsed_s / row.count as f64, reads.contains(&row.previous));
@@ -88,7 +93,7 @@ impl CallPoints {
         known.is_regular |= is_regular;
         known.is_merged |= row.merged;
         known.cause = cause.cloned().or(known.cause.take()).filter(|_| !known.is_regular);
-        known.protocol = row.protocol;
+        (known.protocol, known.is_one_way) = (row.protocol, row.only.is_some());
         known.access =
             known.access.max(if row.empty == row.count { row.access.min(Access::Read) } else { row.access });
         Some(known)

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use crate::{
     Access, Call, Outcome, Phase, Protocol,
     name::UNNAMED,
-    protocols::{self, Kind, MAX_HEAD, MAX_OPEN, Parser, Request, Step, Stop},
+    protocols::{self, Awaits, Found, Kind, MAX_HEAD, MAX_OPEN, Message, Parser, Request, Step, Stop},
 };
 
 /// A request, or the end of its call.
@@ -17,6 +17,8 @@ pub struct Seen {
     pub call: Call,
     /// `None` for the request.
     pub outcome: Option<Outcome>,
+    /// Its name and the previous one in 0.1.5, which stored faults use; `None` if that saw no such call.
+    pub former: Option<[String; 2]>,
 }
 
 /// Both directions of a connection. While its protocol is unknown, each change of direction is another chance to detect it.
@@ -26,13 +28,14 @@ pub struct Conversation {
     requests: Frames,
     replies: Frames,
     direction: Option<Phase>,
+    /// See [`Self::take_turn`].
+    turn: Option<Seen>,
     /// The calls that await their replies.
-    open: VecDeque<Seen>,
+    open: VecDeque<(Awaits, Seen)>,
     count: u64,
-    /// Within a transaction, its last read or write.
-    transaction: Option<String>,
-    has_written: bool,
-    is_autocommit_off: bool,
+    transaction: Transaction,
+    /// The same for [`Seen::former`].
+    former_transaction: Transaction,
 }
 
 impl Conversation {
@@ -41,40 +44,51 @@ impl Conversation {
         if bytes.is_empty() {
             return Vec::new();
         }
-        let is_turn = self.direction.replace(phase) != Some(phase);
+        let before = self.direction.replace(phase);
+        let is_turn = before != Some(phase);
         if self.parser.is_none() && is_turn {
             self.parser = protocols::detect(phase, bytes);
         }
-        let (mut requests, mut outcomes) = (Vec::new(), Vec::new());
+        let mut found = Found::default();
         let is_understood = match (&mut self.parser, phase) {
             (Some((_, parser)), Phase::Request) => {
-                self.requests.read(bytes, |rest| parser.request(rest, &mut requests))
+                self.requests.read(bytes, |rest| parser.request(rest, &mut found))
             }
             (Some((_, parser)), Phase::Reply) => {
-                self.replies.read(bytes, |rest| parser.reply(rest, &mut outcomes))
+                self.replies.read(bytes, |rest| parser.reply(rest, &mut found))
             }
             (None, Phase::Request) if is_turn => {
                 let name = UNNAMED[usize::from(matches!(bytes, [20..=23, 3, ..]))];
-                return self.begin(vec![Request::new(name, Kind::Write)]);
+                return self.note(phase, Found(vec![Message::Call(Request::new(name, Kind::Write))]));
             }
             (None, Phase::Request) => return Vec::new(),
             (None, Phase::Reply) => return self.abandon(&Outcome::Unknown),
         };
-        let mut seen = self.begin(requests);
-        for outcome in outcomes {
-            seen.extend(self.open.pop_front().map(|open| Seen { outcome: Some(outcome), ..open }));
-        }
+        let mut seen = self.note(phase, found);
+        let has_turned = is_turn && (before.is_some() || phase == Phase::Request);
+        let turn = (has_turned && self.protocol().was_unnamed()).then(|| Seen {
+            number: seen.first().map_or(self.count.saturating_sub(1), |first| first.number),
+            call: Call { name: UNNAMED[0].to_owned(), access: Access::Commit, ..Call::default() },
+            outcome: (phase == Phase::Reply).then_some(Outcome::Unknown),
+            former: Some([UNNAMED[0].to_owned(), String::new()]),
+        });
         if !is_understood || self.open.len() > MAX_OPEN {
             seen.extend(self.abandon(&Outcome::Unknown));
         }
+        self.turn = turn;
         seen
+    }
+
+    /// If the latest bytes have changed the direction in a protocol that 0.1.5 did not name, the call `TCP` that it saw there.
+    pub fn take_turn(&mut self) -> Option<Seen> {
+        self.turn.take()
     }
 
     /// Ends the open calls and forgets the protocol, because the connection has ended or bytes were missed.
     pub fn abandon(&mut self, outcome: &Outcome) -> Vec<Seen> {
         let fresh = Self { count: self.count, direction: self.direction, ..Self::default() };
         let open = std::mem::replace(self, fresh).open;
-        open.into_iter().map(|open| Seen { outcome: Some(outcome.clone()), ..open }).collect()
+        open.into_iter().map(|(_, open)| Seen { outcome: Some(outcome.clone()), ..open }).collect()
     }
 
     /// Whether the caller would now take an HTTP response for the answer to its latest request.
@@ -83,25 +97,76 @@ impl Conversation {
             && self.parser.as_ref().is_some_and(|(_, parser)| parser.awaits_http_response())
     }
 
-    /// Takes note of the requests in one packet.
-    fn begin(&mut self, requests: Vec<Request>) -> Vec<Seen> {
-        let mut seen = Vec::new();
-        for request in requests {
-            seen.push(Seen { number: self.count, call: self.call(request), outcome: None });
-            self.count += 1;
+    fn protocol(&self) -> Protocol {
+        self.parser.as_ref().map_or(Protocol::Other, |(protocol, _)| *protocol)
+    }
+
+    /// Takes note of the messages in one packet.
+    fn note(&mut self, phase: Phase, Found(messages): Found) -> Vec<Seen> {
+        let mut seen = Vec::<Seen>::new();
+        for message in messages {
+            match message {
+                Message::Call(request) => {
+                    let (awaits, one) = (request.awaits, self.begin(phase, request));
+                    seen.push(one.clone());
+                    match awaits {
+                        Awaits::Nothing => seen.push(Seen { outcome: Some(Outcome::Ok), ..one }),
+                        _ => self.open.push_back((awaits, one)),
+                    }
+                }
+                Message::End(wanted, outcome) => {
+                    let place = self.open.iter().position(|(awaits, _)| *awaits == wanted);
+                    let open = place.and_then(|place| self.open.remove(place));
+                    seen.extend(open.map(|(_, open)| Seen { outcome: Some(outcome), ..open }));
+                }
+            }
         }
-        if let Some(main) = seen.iter_mut().max_by_key(|one| one.call.access) {
+        if let Some(main) =
+            seen.iter_mut().filter(|one| one.outcome.is_none()).max_by_key(|one| one.call.access)
+        {
             main.call.is_pipelined = false;
         }
-        self.open.extend(seen.iter().cloned());
         seen
     }
 
-    fn call(&mut self, Request { name, kind }: Request) -> Call {
-        let previous = self.transaction.clone().unwrap_or_default();
+    fn begin(&mut self, phase: Phase, request: Request) -> Seen {
+        let Request { name, kind, statements, awaits, protocol, former } = request;
+        let protocol = protocol.unwrap_or(self.protocol());
+        let former = former.filter(|_| !protocol.was_unnamed()).map(|(name, kind)| {
+            let previous = self.former_transaction.previous();
+            self.former_transaction.add(&name, kind);
+            [name, previous]
+        });
+        let previous = self.transaction.previous();
+        let kinds = if statements.is_empty() { vec![kind] } else { statements };
+        let access =
+            kinds.into_iter().map(|kind| self.transaction.add(&name, kind)).max().unwrap_or_default();
+        let only = (awaits == Awaits::Nothing).then_some(phase);
+        self.count += 1;
+        let call = Call { name, previous, protocol, access, is_pipelined: true, only };
+        Seen { number: self.count - 1, call, outcome: None, former }
+    }
+}
+
+/// Follows the transactions of a connection.
+#[derive(Default)]
+struct Transaction {
+    /// Within one, its last read or write.
+    last: Option<String>,
+    has_written: bool,
+    is_autocommit_off: bool,
+}
+
+impl Transaction {
+    fn previous(&self) -> String {
+        self.last.clone().unwrap_or_default()
+    }
+
+    /// Takes note of a statement, and returns what it does.
+    fn add(&mut self, name: &str, kind: Kind) -> Access {
         let access = match kind {
             Kind::Read => Access::Read,
-            Kind::Write if self.transaction.is_some() => Access::Write,
+            Kind::Write if self.last.is_some() => Access::Write,
             Kind::Write => Access::Commit,
             Kind::Commit if self.has_written => Access::Commit,
             _ => Access::Session,
@@ -109,19 +174,18 @@ impl Conversation {
         match kind {
             Kind::Session => {}
             Kind::Autocommit(is_on) => {
-                (self.is_autocommit_off, self.transaction) = (!is_on, (!is_on).then(String::new));
+                (self.is_autocommit_off, self.last) = (!is_on, (!is_on).then(String::new));
             }
             Kind::Read | Kind::Write => {
                 self.has_written |= kind == Kind::Write;
-                self.transaction.iter_mut().for_each(|last| last.clone_from(&name));
+                self.last.iter_mut().for_each(|last| name.clone_into(last));
             }
             Kind::Begin | Kind::Commit | Kind::Rollback => {
                 self.has_written = false;
-                self.transaction = (kind == Kind::Begin || self.is_autocommit_off).then(String::new);
+                self.last = (kind == Kind::Begin || self.is_autocommit_off).then(String::new);
             }
         }
-        let protocol = self.parser.as_ref().map_or(Protocol::Other, |(protocol, _)| *protocol);
-        Call { name, previous, protocol, access, is_pipelined: true }
+        access
     }
 }
 
@@ -136,7 +200,10 @@ struct Frames {
 impl Frames {
     /// Returns whether the parser has understood the bytes.
     fn read(&mut self, bytes: &[u8], mut parse: impl FnMut(&[u8]) -> Step) -> bool {
-        self.incomplete.extend_from_slice(bytes);
+        // Most of a large body is not even copied.
+        let skipped = self.skip.min(bytes.len());
+        self.skip -= skipped;
+        self.incomplete.extend_from_slice(&bytes[skipped..]);
         let mut at = self.skip;
         while at < self.incomplete.len() {
             match parse(&self.incomplete[at..]) {

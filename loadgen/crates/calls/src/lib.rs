@@ -35,9 +35,42 @@ pub enum Protocol {
     MySql,
     /// RESP 2 or 3.
     Redis,
+    /// HTTP/2 without TLS.
+    Http2,
+    /// gRPC over that.
+    Grpc,
+    /// FastCGI.
+    FastCgi,
+    /// MongoDB.
+    MongoDb,
+    /// memcached, as text or binary.
+    Memcached,
+    /// AMQP 0-9-1, which RabbitMQ speaks.
+    Amqp,
+    /// Kafka.
+    Kafka,
+    /// NATS, with JetStream.
+    Nats,
     /// Any other, including TLS. A call is a change of direction.
     #[default]
     Other,
+}
+
+impl Protocol {
+    /// Whether both ends of its calls are probably the user's code.
+    pub fn is_between_services(self) -> bool {
+        matches!(self, Self::Http | Self::Http2 | Self::Grpc)
+    }
+
+    /// Whether the second word of a name is a path, a key or a topic, which may have values in it.
+    pub fn has_values(self) -> bool {
+        !matches!(self, Self::Postgres | Self::MySql | Self::MongoDb | Self::Grpc | Self::Other)
+    }
+
+    /// Whether 0.1.5 named its calls `TCP`.
+    fn was_unnamed(self) -> bool {
+        !matches!(self, Self::Http | Self::Postgres | Self::MySql | Self::Redis | Self::Other)
+    }
 }
 
 /// What a call does to the callee's data, as far as its name tells.
@@ -68,6 +101,8 @@ pub struct Call {
     pub access: Access,
     /// Whether it shares its packet with a more important call, so that no fault can hit it alone.
     pub is_pipelined: bool,
+    /// Its only half, if it is a single message: a request without a reply, or a delivery by a broker.
+    pub only: Option<Phase>,
 }
 
 /// How a call has ended.
@@ -77,6 +112,8 @@ pub enum Outcome {
     Ok,
     /// It has found or changed nothing.
     Empty,
+    /// A script has returned nothing, which says little about what it has changed.
+    Nil,
     /// The transaction was rolled back, even if the call was a `COMMIT`.
     RolledBack,
     /// With this HTTP status.
@@ -94,6 +131,7 @@ impl std::fmt::Display for Outcome {
         match self {
             Self::Ok => f.write_str("ok"),
             Self::Empty => f.write_str("empty"),
+            Self::Nil => f.write_str("nil"),
             Self::RolledBack => f.write_str("rolled back"),
             Self::Status(status) => write!(f, "{status}"),
             Self::Error(code) => write!(f, "error {code}"),

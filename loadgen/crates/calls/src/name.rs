@@ -12,6 +12,13 @@ const COLLECTIONS: [&str; 9] =
 
 /// These are not.
 const ACTIONS: [&str; 9] = ["", "me", "new", "create", "search", "login", "logout", "register", "refresh"];
+/// Nor are these, in a path.
+const ROUTES: &str = "activate add address addresses approve authenticate authorize avatar balance batch block bulk cancel capture \
+                      change charge check close confirm count credit current deactivate debit delete deposit details disable edit \
+                      email enable export extend find freeze get history hold import info invite list lock lookup merge notify open \
+                      orders password pay payments preferences refund reject release remove renew reserve reset restore revoke \
+                      rotate save send set settings signin signout signup start stats status stop subscribe suspend sync topup \
+                      transactions transfer unblock unlock unsubscribe update upgrade upload validate verify withdraw";
 
 /// Whether a name fits a pattern, in any case. `*` stands for any text without `/`, or at the end of `GET *` for any.
 pub fn matches(pattern: &str, name: &str) -> bool {
@@ -27,11 +34,23 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 
 /// `/orders/*/items` for `/orders/17/items?page=2`.
 pub(crate) fn path(target: &str) -> String {
+    path_with(target, ROUTES)
+}
+
+/// The same in 0.1.5.
+pub(crate) fn former_path(target: &str) -> String {
+    path_with(target, "")
+}
+
+fn path_with(target: &str, routes: &str) -> String {
     let target = target.split(['?', '#', ';']).next().unwrap_or_default();
     // A request to a proxy has the whole URL.
     let parts = if target.starts_with('/') { target.split('/').skip(1) } else { target.split('/').skip(3) };
     let is_constant = |part: &str| part.split(['-', '_', '.']).all(is_word);
-    format!("/{}", mask(parts, |part| if is_constant(part) { part } else { "*" }.to_owned()).join("/"))
+    format!(
+        "/{}",
+        mask(parts, routes, |part| if is_constant(part) { part } else { "*" }.to_owned()).join("/")
+    )
 }
 
 /// `rq:job:*` for `rq:job:17:result`, and `task-meta-*` for `task-meta-3f2a`.
@@ -47,16 +66,40 @@ pub(crate) fn key(key: &str) -> String {
         }
     };
     match key.rsplit_once(':') {
-        Some((prefix, _)) => mask(prefix.split(':').take(2), constant_start).join(":") + ":*",
+        Some((prefix, _)) => mask(prefix.split(':').take(2), "", constant_start).join(":") + ":*",
         None => constant_start(key),
     }
 }
 
-fn mask<'a>(parts: impl Iterator<Item = &'a str>, masked: impl Fn(&str) -> String) -> Vec<String> {
+/// `orders.*.created` for the topic, subject or routing key `orders.17.created`.
+pub(crate) fn topic(topic: &[u8]) -> String {
+    // NATS has its own subjects in capitals.
+    let is_constant = |part: &str| {
+        topic.starts_with(b"$") && part.bytes().all(|byte| byte == b'$' || byte.is_ascii_uppercase())
+    };
+    let masked = |part: &str| if is_constant(part) { part.to_owned() } else { key(part) };
+    mask(String::from_utf8_lossy(topic).split('.').take(4), ROUTES, masked).join(".")
+}
+
+/// A name that a programmer has given to a method or a collection, if it is one.
+pub(crate) fn identifier(text: &str) -> Option<&str> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_./".contains(&byte));
+    let has_number = text.as_bytes().windows(4).any(|four| four.iter().all(u8::is_ascii_digit));
+    (is_plain && !has_number && !text.is_empty()).then_some(text)
+}
+
+fn mask<'a>(
+    parts: impl Iterator<Item = &'a str>,
+    routes: &str,
+    masked: impl Fn(&str) -> String,
+) -> Vec<String> {
     let mut all: Vec<String> = Vec::new();
     for part in parts.take(MAX_LENGTH) {
         let is_item = all.last().is_some_and(|last| COLLECTIONS.contains(&last.trim_end_matches('s')));
-        all.push(if is_item && !ACTIONS.contains(&part) { "*".to_owned() } else { masked(part) });
+        // Also `reset-password`.
+        let is_route = ACTIONS.contains(&part)
+            || part.split(['-', '_']).all(|word| routes.split(' ').any(|route| route == word));
+        all.push(if is_item && !is_route { "*".to_owned() } else { masked(part) });
     }
     all
 }

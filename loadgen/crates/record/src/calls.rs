@@ -25,7 +25,7 @@ pub struct CallCount {
     pub name: String,
     /// The last read or write before it in its transaction.
     pub previous: String,
-    /// `http`, `postgres`, `mysql`, `redis` or `other`.
+    /// `http`, `http2`, `grpc`, `fastcgi`, `postgres`, `mysql`, `mongodb`, `redis`, `memcached`, `amqp`, `kafka`, `nats` or `other`.
     pub protocol: Protocol,
     /// `session`, `read`, `write` within a transaction, or `commit`.
     pub access: Access,
@@ -45,6 +45,9 @@ pub struct CallCount {
     pub last_s: f64,
     /// Whether a part of its name became `*` because it had many values.
     pub merged: bool,
+    /// `request` if it gets no reply, and `reply` if it is a delivery by a broker.
+    #[serde(default)]
+    pub only: Option<Phase>,
 }
 
 impl CallCount {
@@ -90,7 +93,7 @@ pub struct CallRecord {
     pub access: Access,
     /// When the callee replied, or closed the connection.
     pub ended_s: Option<f64>,
-    /// `ok`, `empty`, `rolled back`, an HTTP status, `error` with its code, `reply` in an unknown protocol, or `connection closed`.
+    /// `ok`, `empty`, `nil` from a script, `rolled back`, an HTTP status, `error` with its code, `reply` if that is not understood, or `connection closed`.
     pub outcome: Option<String>,
     /// The number of the fault that has hit it.
     pub fault: Option<usize>,
@@ -99,6 +102,15 @@ pub struct CallRecord {
 impl CallRecord {
     /// The name of their file.
     pub const FILE: &str = "calls.csv";
+
+    /// Whether it has ended with an error, or without a reply.
+    pub fn has_failed(&self) -> bool {
+        self.outcome.as_deref().is_none_or(|outcome| {
+            outcome
+                .parse::<u16>()
+                .map_or(!["ok", "empty", "nil", "reply"].contains(&outcome), |status| status >= 400)
+        })
+    }
 
     /// Whether its caller made it while serving the other call.
     pub fn is_within(&self, other: &Self) -> bool {

@@ -84,7 +84,7 @@ const ANY: Filter = |_| true;
 const COMMITS: Filter = |call| call.access == Access::Commit;
 const NAMED_COMMITS: Filter = |call| COMMITS(call) && call.protocol != Protocol::Other;
 /// Both ends are probably the user's code.
-const HTTP_WRITES: Filter = |call| COMMITS(call) && call.protocol == Protocol::Http;
+const HTTP_WRITES: Filter = |call| COMMITS(call) && call.protocol.is_between_services();
 /// They may act on something that is no longer true.
 const RACING: Filter = |call| NAMED_COMMITS(call) || (call.access == Access::Write && call.follows_read);
 
@@ -93,7 +93,8 @@ const FIRST: [(Way, Phase, Filter); 16] = [
     // After a lost reply, these could hit the retry of a request that has already had its effect, and show nothing.
     (UNAVAILABLE, Request, ANY),
     (RATE_LIMIT, Request, ANY),
-    (RESET, Request, HTTP_WRITES),
+    // A lost acknowledgement has its message delivered again.
+    (RESET, Request, |call| HTTP_WRITES(call) || (COMMITS(call) && call.is_one_way)),
     (RESET, Reply, COMMITS),
     // Each restart takes seconds, and there are far fewer HTTP calls than commits.
     (Stops(Caller), Request, HTTP_WRITES),

@@ -1,11 +1,11 @@
 //! Chooses the calls around a fault that tell its story: those of the caller, and what these have caused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_analysis::failover::Failover;
 use evaluation_run::RunDirectory;
 use loadgen_calls::{Access, Phase, control::Action};
-use loadgen_record::{EventKind, calls::CallRecord};
+use loadgen_record::{EventKind, calls::CallRecord, quantity::counted};
 use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability, ProcessState};
 
 use super::{
@@ -77,7 +77,7 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
     let until_s = held.map_or(f64::INFINITY, |(_, heal)| heal.invoked_s);
     let (during, after): (Vec<_>, Vec<_>) = later.partition(|call| call.at_s < until_s);
     steps.extend(during.first().and_then(|first| pause(injected.asked_s, first)));
-    steps.extend(rows(&during).into_iter().take(AFTER));
+    steps.extend(aftermath(&during, hit.map(|place| &calls[place])));
     if let Some((call, _)) = held {
         steps.push(between(call, format!("the held message arrives: {}", label(call)), Shape::Fault));
         let resumed = after.into_iter().filter(|next| next.port == call.port || during.is_empty());
@@ -88,6 +88,32 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
         .iter()
         .any(|step| step.shape == Shape::Broken || (step.shape == Shape::Call && step.from != CLIENTS))
         .then_some(steps)
+}
+
+/// The rows after a fault: the next calls, and those later ones that have failed or repeat the one that was hit.
+fn aftermath(later: &[&CallRecord], hit: Option<&CallRecord>) -> Vec<Step> {
+    let is_repeat =
+        |call: &CallRecord| hit.is_some_and(|hit| (&hit.callee, &hit.name) == (&call.callee, &call.name));
+    let mut shown = BTreeSet::new();
+    // Of equal ones, the first tells the story.
+    let telling = (0..later.len()).filter(|place| {
+        let call = later[*place];
+        (call.has_failed() || is_repeat(call)) && shown.insert((&call.callee, label(call)))
+    });
+    let telling = Vec::from_iter(telling.take(AFTER / 2));
+    let next = later
+        .chunk_by(|a, b| (a.port, label(a)) == (b.port, label(b)))
+        .take(AFTER - telling.len())
+        .map(<[_]>::len)
+        .sum();
+    let (mut steps, mut end) = (rows(&later[..next]), next);
+    for place in telling.into_iter().filter(|place| *place >= next) {
+        let left_out = (place > end).then(|| counted((place - end) as u64, "other call"));
+        steps.extend(left_out.map(|text| between(later[place], text, Shape::Note)));
+        steps.extend(rows(&later[place..=place]));
+        end = place + 1;
+    }
+    steps
 }
 
 /// What the caller did next when it last made the same call without a fault.
@@ -166,4 +192,23 @@ fn label(call: &CallRecord) -> String {
 fn between(call: &CallRecord, text: String, shape: Shape) -> Step {
     let port = matches!(shape, Shape::Call | Shape::Broken).then_some(call.port);
     Step { from: call.caller.clone(), to: call.callee.clone(), text, shape, port }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_call_and_a_repeat_are_shown_however_many_others_come_first() {
+        let call = |name: String, outcome: &str| CallRecord {
+            name,
+            outcome: Some(outcome.to_owned()),
+            ..CallRecord::default()
+        };
+        let mut later = Vec::from_iter((0..20).map(|number| call(format!("SELECT t{number}"), "ok")));
+        later.extend([call("POST /orders".into(), "500"), call("COMMIT".into(), "ok")]);
+        let steps = aftermath(&Vec::from_iter(&later), Some(&call("COMMIT".into(), "ok")));
+        let texts = Vec::from_iter(steps.iter().map(|step| &*step.text));
+        assert_eq!(texts[9..], ["SELECT t9 → ok", "10 other calls", "POST /orders → 500", "COMMIT → ok"]);
+    }
 }

@@ -69,7 +69,13 @@ fn action(run: &RunDirectory, fault: &Fault, injected: &Failover) -> String {
     let place = calls.iter().position(|call| call.fault == Some(injected.index));
     let name = place.map_or(name, |place| calls[place].name.clone());
     let is_caller = injected.nodes.iter().any(|id| run.service_name(*id) == caller);
+    let is_delivery =
+        run.calls.counts.iter().any(|kind| kind.name == name && kind.only == Some(Phase::Reply));
     match (on_message(fault), phase) {
+        (Some(what), _) if is_delivery => format!("`{name}` from `{callee}` to `{caller}` {what}"),
+        (None, _) if is_delivery => {
+            format!("{on_member} while `{name}` from `{callee}` to `{caller}` was under way")
+        }
         (Some(what), Phase::Request) => format!("`{name}` from `{caller}` to `{callee}` {what}"),
         (Some(what), Phase::Reply) => format!("The reply of `{callee}` to `{name}` from `{caller}` {what}"),
         // The message is only delayed.

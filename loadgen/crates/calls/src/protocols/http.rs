@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use httparse::{EMPTY_HEADER, Header, Status};
 
-use super::{Kind, Parser, Request, Step, Stop, line};
+use super::{Found, Kind, MAX_HEAD, Parser, Request, Step, Stop, line, operation};
 use crate::{Outcome, name};
 
 const MAX_HEADERS: usize = 128;
@@ -14,6 +14,34 @@ const WRITES: [&str; 4] = ["POST", "PUT", "PATCH", "DELETE"];
 pub(super) fn detect(bytes: &[u8]) -> bool {
     let mut targets = READS.iter().chain(&WRITES).filter_map(|method| bytes.strip_prefix(method.as_bytes()));
     targets.any(|target| target.starts_with(b" /") || target.starts_with(b" http://"))
+}
+
+/// A request without an operation.
+pub(super) fn request(method: &str, target: &str) -> Request {
+    let kind = if READS.contains(&method) { Kind::Read } else { Kind::Write };
+    let method = if method.bytes().all(|byte| byte.is_ascii_graphic()) { method } else { "*" };
+    Request::new(format!("{method} {}", name::path(target)), kind)
+        .formerly(format!("{method} {}", name::former_path(target)), kind)
+}
+
+/// The operation that a request names in a header or in its body.
+fn operation(target: &str, headers: &[Header], body: &[u8]) -> Result<Option<(String, Kind)>, Stop> {
+    let find = |name: &str| {
+        let header = headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
+        header.map(|header| String::from_utf8_lossy(header.value))
+    };
+    if let Some(target) = find("x-amz-target") {
+        return Ok(operation::of_aws(&target));
+    }
+    // Other requests are not waited for: their callee might act on the head alone.
+    let is_named =
+        operation::is_endpoint(target, find("content-type").is_some_and(|kind| kind.contains("json")));
+    match find("content-length").and_then(|length| length.trim().parse().ok()) {
+        Some(length @ 1..=MAX_HEAD) if is_named && find("expect").is_none() => {
+            Ok(operation::of_body(super::head(body, length)?))
+        }
+        _ => Ok(None),
+    }
 }
 
 #[derive(Default)]
@@ -61,7 +89,7 @@ impl Next {
 }
 
 impl Parser for Http {
-    fn request(&mut self, bytes: &[u8], found: &mut Vec<Request>) -> Step {
+    fn request(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         if self.request != Next::Head {
             return self.request.chunk(bytes);
         }
@@ -69,13 +97,19 @@ impl Parser for Http {
         let mut request = httparse::Request::new(&mut headers);
         let head = complete(request.parse(bytes))?;
         let (method, target) = request.method.zip(request.path).ok_or(Stop::Foreign)?;
-        let kind = if READS.contains(&method) { Kind::Read } else { Kind::Write };
-        found.push(Request::new(format!("{method} {}", name::path(target)), kind));
+        let mut call = self::request(method, target);
+        if method == "POST"
+            && let Some((operation, kind)) = operation(target, request.headers, &bytes[head..])?
+        {
+            call =
+                Request { former: call.former, ..Request::new(format!("{} {operation}", call.name), kind) };
+        }
+        found.call(call);
         self.open.push_back(method == "HEAD");
         self.request.message(head, request.headers).unwrap_or(Ok(head))
     }
 
-    fn reply(&mut self, bytes: &[u8], found: &mut Vec<Outcome>) -> Step {
+    fn reply(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         if self.response != Next::Head {
             return self.response.chunk(bytes);
         }
@@ -86,7 +120,7 @@ impl Parser for Http {
         if matches!(status, 100 | 102..200) {
             return Ok(head);
         }
-        found.push(Outcome::Status(status));
+        found.reply(Outcome::Status(status));
         match (status, self.open.pop_front()) {
             // An upgrade, such as to a WebSocket.
             (101, _) => Err(Stop::Foreign),

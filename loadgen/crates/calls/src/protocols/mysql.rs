@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use super::{
-    Kind, MAX_OPEN, Parser, Request, Step, Stop, head,
+    Fields, Found, Kind, MAX_OPEN, Parser, Request, Step, Stop, head,
     sql::{self, Dialect},
 };
 use crate::{Outcome, Phase};
@@ -31,7 +31,7 @@ pub(super) fn detect(phase: Phase, bytes: &[u8]) -> bool {
             (Phase::Reply, [GREETING, b'0'..=b'9', ..]) => true,
             // A connection that was open before it was observed.
             (Phase::Request, [COM_QUERY | COM_STMT_PREPARE, text @ ..]) => {
-                sql::request(text, Dialect::MySql).kind != Kind::Session
+                query(text).name != sql::UNKNOWN && query(text).kind != Kind::Session
             }
             _ => false,
         }
@@ -49,13 +49,13 @@ pub(super) struct MySql {
 /// A command that awaits its reply.
 enum Open {
     Login,
-    Call(Kind),
+    Call { counts_rows: bool },
     Prepare(Request),
     Other,
 }
 
 impl Parser for MySql {
-    fn request(&mut self, bytes: &[u8], found: &mut Vec<Request>) -> Step {
+    fn request(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         let (sequence, body, length) = frame(bytes)?;
         let has_wrapped =
             self.sequence.replace((Phase::Request, sequence)) == Some((Phase::Request, u8::MAX));
@@ -63,14 +63,23 @@ impl Parser for MySql {
             body.first_chunk()
                 .filter(|flags| u32::from_le_bytes(**flags) & HIDING == 0)
                 .ok_or(Stop::Foreign)?;
-            found.push(Request::new("connect", Kind::Session));
+            found.call(Request::new("connect", Kind::Session));
             self.open.push_back(Open::Login);
         }
         let (0, false, [command, rest @ ..]) = (sequence, has_wrapped, body) else { return Ok(length) };
         let id = rest.first_chunk().copied().unwrap_or_default();
-        let mut call = |request: Request| Open::Call(found.push_mut(request).kind);
+        let mut call = |request: Request| {
+            // What a procedure has changed is not in its reply.
+            let counts_rows = request.kind == Kind::Write
+                && request.statements.is_empty()
+                && ["INSERT", "UPDATE", "DELETE", "REPLACE"]
+                    .iter()
+                    .any(|verb| request.name.starts_with(verb));
+            found.call(request);
+            Open::Call { counts_rows }
+        };
         let open = match *command {
-            COM_QUERY => call(sql::request(rest, Dialect::MySql)),
+            COM_QUERY => call(query(rest)),
             COM_PING => call(Request::new("PING", Kind::Session)),
             COM_STMT_EXECUTE | COM_STMT_BULK_EXECUTE => {
                 call(self.statements.get(&id).cloned().unwrap_or_else(Request::unknown_statement))
@@ -91,7 +100,7 @@ impl Parser for MySql {
         if self.open.len().max(self.statements.len()) > MAX_OPEN { Err(Stop::Foreign) } else { Ok(length) }
     }
 
-    fn reply(&mut self, bytes: &[u8], found: &mut Vec<Outcome>) -> Step {
+    fn reply(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         let (sequence, body, length) = frame(bytes)?;
         let before = self.sequence.replace((Phase::Reply, sequence));
         let is_first = |open: &mut Open| match (open, before) {
@@ -104,12 +113,54 @@ impl Parser for MySql {
                 _ = self.statements.insert([a, b, c, d], request);
             }
             (None | Some(Open::Prepare(_) | Open::Other), _) => {}
-            (_, &[ERR, a, b, ..]) => found.push(Outcome::Error(u16::from_le_bytes([a, b]).to_string())),
-            (Some(Open::Call(Kind::Write)), [OK, 0, ..]) => found.push(Outcome::Empty),
-            _ => found.push(Outcome::Ok),
+            (_, &[ERR, a, b, ..]) => found.reply(Outcome::Error(u16::from_le_bytes([a, b]).to_string())),
+            (Some(Open::Call { counts_rows: true }), [OK, 0, ..]) => found.reply(Outcome::Empty),
+            _ => found.reply(Outcome::Ok),
         }
         Ok(length)
     }
+}
+
+/// Since 8.0.23, attributes may stand before the text of a query.
+fn query(body: &[u8]) -> Request {
+    let whole = sql::request(body, Dialect::MySql);
+    match after_attributes(body) {
+        Some(text) => Request { former: whole.former, ..sql::request(text, Dialect::MySql) },
+        None => whole,
+    }
+}
+
+/// The text of a query that has attributes. No text begins like them.
+fn after_attributes(body: &[u8]) -> Option<&[u8]> {
+    let [count @ 1..=32, 1, rest @ ..] = body else { return None };
+    let mut fields = Fields(rest);
+    let nulls = fields.take(usize::from(*count).div_ceil(8))?;
+    fields.take(1)?;
+    let kinds: Option<Vec<u8>> =
+        (0..*count).map(|_| Some(fields.take(2).zip(string(&mut fields))?.0[0])).collect();
+    for (_, kind) in
+        kinds?.into_iter().enumerate().filter(|(place, _)| nulls[place / 8] >> (place % 8) & 1 == 0)
+    {
+        match kind {
+            1 => fields.take(1),
+            2 | 13 => fields.take(2),
+            3 | 4 | 9 => fields.take(4),
+            5 | 8 => fields.take(8),
+            6 => fields.take(0),
+            _ => string(&mut fields),
+        }?;
+    }
+    Some(fields.0)
+}
+
+/// A string that follows its length. A longer one would go beyond what is read.
+fn string<'a>(fields: &mut Fields<'a>) -> Option<&'a [u8]> {
+    let length = match fields.number(1)? {
+        0xfc => u64::from((fields.number(2)? as u16).swap_bytes()),
+        length @ 0..=0xfa => length,
+        _ => return None,
+    };
+    fields.take(length as usize)
 }
 
 /// The sequence number of a packet, the start of its body, and its whole length.

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use super::{
-    Kind, MAX_OPEN, Parser, Request, Step, Stop, error, head,
+    Found, Kind, MAX_OPEN, Parser, Request, Step, Stop, error, head,
     sql::{self, Dialect},
 };
 use crate::Outcome;
@@ -50,10 +50,10 @@ enum Open {
 
 impl Postgres {
     /// The first messages have no type.
-    fn startup(&mut self, bytes: &[u8], found: &mut Vec<Request>) -> Step {
+    fn startup(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         let [a, b, c, d, code @ ..] = *bytes.first_chunk::<8>().ok_or(Stop::Incomplete)?;
         if let [0, 3, ..] = code {
-            found.push(Request::new("connect", Kind::Session));
+            found.call(Request::new("connect", Kind::Session));
             self.open.push_back(Open::Query(Outcome::Ok));
         } else {
             self.open.push_back(Open::Encryption);
@@ -61,19 +61,19 @@ impl Postgres {
         Ok(u32::from_be_bytes([a, b, c, d]) as usize)
     }
 
-    fn complete(&mut self, outcome: Outcome, found: &mut Vec<Outcome>) {
+    fn complete(&mut self, outcome: Outcome, found: &mut Found) {
         // Clients differ in when they send the `Sync` that the server ignores during `COPY`.
         while self.open.pop_front_if(|open| *open == Open::Sync).is_some() {}
         if let Some(Open::Query(so_far)) = self.open.front_mut() {
             *so_far = outcome;
-        } else {
-            found.extend(self.open.pop_front().map(|_| outcome));
+        } else if self.open.pop_front().is_some() {
+            found.reply(outcome);
         }
     }
 }
 
 impl Parser for Postgres {
-    fn request(&mut self, bytes: &[u8], found: &mut Vec<Request>) -> Step {
+    fn request(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         if self.open.len() > 2 * MAX_OPEN {
             return Err(Stop::Foreign);
         }
@@ -86,7 +86,7 @@ impl Parser for Postgres {
         let key = |name: &[u8]| name[..name.len().min(MAX_NAME)].to_vec();
         match kind {
             b'Q' => {
-                found.push(sql::request(first, Dialect::Postgres));
+                found.call(sql::request(first, Dialect::Postgres));
                 self.open.push_back(Open::Query(Outcome::Ok));
             }
             b'P' => {
@@ -97,7 +97,7 @@ impl Parser for Postgres {
             }
             b'B' => self.bound = self.statements.get(&key(second)).cloned(),
             b'E' => {
-                found.push(self.bound.clone().unwrap_or_else(Request::unknown_statement));
+                found.call(self.bound.clone().unwrap_or_else(Request::unknown_statement));
                 self.open.push_back(Open::Execute);
             }
             b'C' if let [b'S', name @ ..] = first => _ = self.statements.remove(&key(name)),
@@ -107,7 +107,7 @@ impl Parser for Postgres {
         Ok(length)
     }
 
-    fn reply(&mut self, bytes: &[u8], found: &mut Vec<Outcome>) -> Step {
+    fn reply(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         if self.open.pop_front_if(|open| *open == Open::Encryption).is_some() {
             return if bytes.first() == Some(&b'N') { Ok(1) } else { Err(Stop::Foreign) };
         }
@@ -121,17 +121,17 @@ impl Parser for Postgres {
             // A fatal error has no `ReadyForQuery`.
             b'E' if let Some(open) = self.open.pop_front_if(|open| *open != Open::Sync) => {
                 let code = body.split(|byte| *byte == 0).find_map(|field| field.strip_prefix(b"C"));
-                found.push(error(code.unwrap_or_default()));
+                found.reply(error(code.unwrap_or_default()));
                 if open != Open::Execute {
                     self.open.push_front(Open::Sync);
                 }
             }
             b'Z' => {
                 while self.open.pop_front_if(|open| *open == Open::Execute).is_some() {
-                    found.push(Outcome::Error("earlier in the pipeline".to_owned()));
+                    found.reply(Outcome::Error("earlier in the pipeline".to_owned()));
                 }
                 if let Some(Open::Query(outcome)) = self.open.pop_front() {
-                    found.push(outcome);
+                    found.reply(outcome);
                 }
             }
             _ => {}

@@ -1,7 +1,9 @@
 //! RESP 2 and 3, which Redis and Valkey speak. A call is named by its command and the constant part of its first key.
 
-use super::{Kind, Parser, Request, Step, Stop, error, head, line};
-use crate::{Outcome, name};
+use std::collections::VecDeque;
+
+use super::{Found, Kind, Parser, Request, Step, Stop, error, head, line};
+use crate::{Outcome, Phase, name};
 
 /// A key is among this many words of its command.
 const WORDS: usize = 4;
@@ -33,8 +35,33 @@ const COMMANDS: [(Kind, Option<usize>, &str); 8] = [
     (Kind::Rollback, None, "DISCARD"),
 ];
 
-pub(super) fn detect(bytes: &[u8]) -> bool {
-    matches!(header(bytes), Ok((b'*', count, length)) if size(count).is_ok() && bytes.get(length) == Some(&b'$'))
+/// How the messages of a channel begin, after the header of their array.
+const MESSAGES: [&[u8]; 3] = [b"$7\r\nmessage\r\n", b"$8\r\npmessage\r\n", b"$8\r\nsmessage\r\n"];
+
+pub(super) fn detect(phase: Phase, bytes: &[u8]) -> bool {
+    match (phase, header(bytes)) {
+        (Phase::Request, Ok((b'*', count, length))) => {
+            size(count).is_ok() && bytes.get(length) == Some(&b'$')
+        }
+        // A subscriber that was connected before it was observed.
+        (Phase::Reply, Ok((b'*' | b'>', b"3" | b"4", length))) => {
+            matches!(channel(&bytes[length..]), Ok(Some(_)))
+        }
+        _ => false,
+    }
+}
+
+/// The channel or pattern of a message, if these values are those of one.
+fn channel(values: &[u8]) -> Result<Option<&[u8]>, Stop> {
+    let Some(rest) = MESSAGES.iter().find_map(|start| values.strip_prefix(*start)) else {
+        return if MESSAGES.iter().any(|start| start.starts_with(values)) {
+            Err(Stop::Incomplete)
+        } else {
+            Ok(None)
+        };
+    };
+    let (_, text, length) = header(rest)?;
+    head(&rest[length..], size(text)?.min(name::MAX_LENGTH)).map(Some)
 }
 
 #[derive(Default)]
@@ -47,10 +74,13 @@ pub(super) struct Redis {
     values_left: usize,
     /// How many commands await a push as their reply.
     subscriptions: usize,
+    /// For each command without a reply, whether it is a script.
+    scripts: VecDeque<bool>,
+    has_subscribed: bool,
 }
 
 impl Parser for Redis {
-    fn request(&mut self, bytes: &[u8], found: &mut Vec<Request>) -> Step {
+    fn request(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         let (kind, text, length) = header(bytes)?;
         let size = size(text)?;
         match (kind, self.words_left) {
@@ -64,8 +94,12 @@ impl Parser for Redis {
                 self.words.push(String::from_utf8_lossy(word).into_owned());
                 if left == 1 || self.words.len() == WORDS {
                     let request = command(&self.words)?;
-                    self.subscriptions += usize::from(request.name.ends_with("SUBSCRIBE"));
-                    found.push(request);
+                    let is_subscription = request.name.ends_with("SUBSCRIBE");
+                    self.subscriptions += usize::from(is_subscription);
+                    self.has_subscribed |= is_subscription;
+                    self.scripts
+                        .push_back(["EVAL", "FCALL"].iter().any(|verb| request.name.starts_with(verb)));
+                    found.call(request);
                 }
             }
             _ => return Err(Stop::Foreign),
@@ -74,7 +108,7 @@ impl Parser for Redis {
         Ok(length + size + 2)
     }
 
-    fn reply(&mut self, bytes: &[u8], found: &mut Vec<Outcome>) -> Step {
+    fn reply(&mut self, bytes: &[u8], found: &mut Found) -> Step {
         let (kind, text, length) = header(bytes)?;
         let (outcome, values, body) = match (kind, text) {
             (b'_', _) | (b'$' | b'*', b"-1") | (b'*' | b'~' | b'%', b"0") => (Outcome::Empty, 0, 0),
@@ -85,9 +119,20 @@ impl Parser for Redis {
             (b'%', _) => (Outcome::Ok, 2 * size(text)?, 0),
             _ => return Err(Stop::Foreign),
         };
-        if self.values_left == 0 && (kind != b'>' || self.subscriptions > 0) {
+        // A list may look like a message, but only in the reply to a command.
+        let may_be_message = self.values_left == 0
+            && matches!(text, b"3" | b"4")
+            && (kind == b'>' || (kind == b'*' && (self.has_subscribed || self.scripts.is_empty())));
+        if may_be_message && let Some(channel) = channel(&bytes[length..])? {
+            let request = Request::new(
+                format!("message {}", name::key(&String::from_utf8_lossy(channel))),
+                Kind::Write,
+            );
+            found.call(Request { former: None, ..request }.without_reply());
+        } else if self.values_left == 0 && (kind != b'>' || self.subscriptions > 0) {
             self.subscriptions -= usize::from(kind == b'>');
-            found.push(outcome);
+            let is_script = self.scripts.pop_front() == Some(true);
+            found.reply(if is_script && outcome == Outcome::Empty { Outcome::Nil } else { outcome });
         }
         self.values_left = self.values_left.saturating_sub(1).saturating_add(values);
         Ok(length + body)

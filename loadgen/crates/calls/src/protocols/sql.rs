@@ -16,12 +16,28 @@ const VERBS: [(Kind, &str); 6] = [
         "SET RESET USE SAVEPOINT RELEASE LISTEN UNLISTEN DEALLOCATE DISCARD CLOSE PREPARE LOCK UNLOCK",
     ),
 ];
+/// Verbs that 0.1.5 did not know.
+const FURTHER_WRITES: &str =
+    "XA REFRESH GRANT REVOKE RENAME COMMENT IMPORT VACUUM ANALYZE OPTIMIZE REINDEX CLUSTER UPSERT";
+/// The name of a text without a known verb.
+pub(crate) const UNKNOWN: &str = "query";
 /// What may stand between a verb and its table.
 const MODIFIERS: &str = "INTO FROM ONLY IGNORE LOW_PRIORITY TABLE";
 
 /// Common functions that write nothing.
 const BUILT_IN: &str = "NOW VERSION DATABASE CURRENT_SCHEMA CURRENT_DATABASE CURRENT_SETTING SET_CONFIG LAST_INSERT_ID \
                         LASTVAL CURRVAL CAST UNNEST TO_REGCLASS";
+
+/// Further words that stand before a parenthesis in statements that only read.
+const PURE: &str = "SELECT FROM WHERE AND OR NOT IN ON AS JOIN USING EXISTS ANY ALL SOME OVER FILTER WITHIN GROUP BY HAVING UNION \
+                    INTERSECT EXCEPT DISTINCT VALUES ROW ARRAY LATERAL CASE WHEN THEN ELSE BETWEEN LIKE ILIKE LIMIT OFFSET INDEX KEY \
+                    MATCH AGAINST MATERIALIZED COUNT SUM MIN MAX AVG COALESCE NULLIF IFNULL ISNULL IF GREATEST LEAST LOWER UPPER LENGTH \
+                    TRIM CONCAT CONCAT_WS SUBSTR SUBSTRING REPLACE LEFT RIGHT POSITION FIELD ROUND FLOOR CEIL ABS RANDOM RAND MD5 \
+                    EXTRACT DATE YEAR MONTH DAY DATE_TRUNC DATE_PART DATE_ADD DATE_SUB DATE_FORMAT TO_CHAR TO_TIMESTAMP CONVERT \
+                    CLOCK_TIMESTAMP UNIX_TIMESTAMP ARRAY_AGG ARRAY_TO_STRING STRING_AGG GROUP_CONCAT BOOL_AND BOOL_OR ROW_NUMBER RANK \
+                    ROW_TO_JSON TO_JSON TO_JSONB FOUND_ROWS GENERATE_SERIES VARCHAR CHAR NUMERIC DECIMAL TIMESTAMP";
+/// Functions of PostgreSQL's own that have an effect, by the start of their names.
+const EFFECTS: [&str; 4] = ["pg_notify", "pg_advisory", "pg_try_advisory", "pg_logical_emit"];
 
 /// How strings and comments are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,7 +62,7 @@ impl Word<'_> {
     }
 }
 
-/// Of several statements, the first write counts, or else the first one.
+/// Of several statements, the first write gives the name; or else a commit, or the first read.
 pub(crate) fn request(text: &[u8], dialect: Dialect) -> Request {
     let text = String::from_utf8_lossy(text);
     let words = words(&text, dialect);
@@ -57,10 +73,60 @@ pub(crate) fn request(text: &[u8], dialect: Dialect) -> Request {
             ["autocommit=0", "autocommit=off", "autocommit=false"].iter().any(|off| settings.contains(off));
         return Request::new("SET", Kind::Autocommit(!is_off));
     }
-    let statements = words.split(|word| word.is_any(";")).filter_map(statement);
-    statements
-        .min_by_key(|one| one.kind != Kind::Write)
-        .unwrap_or_else(|| Request::new("query", Kind::Session))
+    let statements = Vec::from_iter(words.split(|word| word.is_any(";")).filter_map(with_effects));
+    let formers = statements.iter().filter_map(|one| one.former.clone());
+    let former =
+        formers.min_by_key(|(_, kind)| *kind != Kind::Write).unwrap_or((UNKNOWN.to_owned(), Kind::Session));
+    let rank = |one: &&Request| [Kind::Write, Kind::Commit, Kind::Read].map(|kind| one.kind != kind);
+    // Without any word, it is a keepalive.
+    let unknown = || {
+        Request::new(
+            UNKNOWN,
+            if words.iter().all(|word| word.is_any(";")) { Kind::Session } else { Kind::Write },
+        )
+    };
+    let main = statements.iter().min_by_key(rank).cloned().unwrap_or_else(unknown);
+    let kinds =
+        if statements.len() > 1 { statements.iter().map(|one| one.kind).collect() } else { Vec::new() };
+    Request { statements: kinds, former: Some(former), ..main }
+}
+
+/// A statement by all that it may do, not only by its first verb.
+fn with_effects(words: &[Word]) -> Option<Request> {
+    let (first, plain) = (words.first()?, statement(words));
+    let from = |keywords: &str| {
+        words.iter().skip(1).position(|word| word.is_any(keywords)).map(|at| &words[at + 1..])
+    };
+    let inner = match () {
+        // MariaDB's `SET STATEMENT max_statement_time = 1 FOR UPDATE ...`.
+        () if first.is_any("SET") && words.get(1).is_some_and(|word| word.is_any("STATEMENT")) => {
+            from("FOR").map(|rest| &rest[1..])
+        }
+        () if first.is_any("WITH") => {
+            from("MERGE").filter(|rest| rest.get(1).is_some_and(|word| word.is_any("INTO")))
+        }
+        () if first.is_any("EXPLAIN") && from("ANALYZE").is_some() => from("INSERT UPDATE DELETE MERGE"),
+        () => None,
+    };
+    let former = plain.as_ref().and_then(|plain| plain.former.clone());
+    let further =
+        || first.is_any(FURTHER_WRITES).then(|| Request::new(first.text.to_ascii_uppercase(), Kind::Write));
+    let request = inner.and_then(statement).or(plain).or_else(further)?;
+    let has_effect = |word: &Word| {
+        let is_own = !word.is_any(BUILT_IN)
+            && !word.is_any(PURE)
+            && !["pg_", "json"].iter().any(|start| word.text.to_ascii_lowercase().starts_with(start));
+        word.next == Some('(') && (is_own || EFFECTS.iter().any(|start| word.text.starts_with(start)))
+    };
+    let is_write = match request.kind {
+        Kind::Read | Kind::Session if first.is_any("SELECT WITH SET VALUES") => {
+            words.iter().any(|word| has_effect(word) || word.is_any("INTO"))
+        }
+        // It may have been prepared on another connection.
+        Kind::Commit | Kind::Rollback => from("PREPARED").is_some(),
+        _ => first.is_any("PREPARE") && words.get(1).is_some_and(|word| word.is_any("TRANSACTION")),
+    };
+    Some(Request { kind: if is_write { Kind::Write } else { request.kind }, former, ..request })
 }
 
 fn statement(mut words: &[Word]) -> Option<Request> {
@@ -106,13 +172,17 @@ fn table<'a>(words: &'a [Word<'a>]) -> Option<&'a Word<'a>> {
     first.filter(|word| !word.is_any("SELECT VALUES"))
 }
 
-/// Partitions and temporary tables have numbers in their names.
 fn identifier(word: &Word) -> String {
+    without_numbers(word.text)
+}
+
+/// Partitions and temporary tables have numbers in their names.
+pub(super) fn without_numbers(name: &str) -> String {
     let is_constant = |part: &str| {
         part.chars().all(char::is_alphanumeric)
             && part.chars().filter(char::is_ascii_digit).count() <= usize::from(part.len() > 1)
     };
-    Vec::from_iter(word.text.split('_').map(|part| if is_constant(part) { part } else { "*" })).join("_")
+    Vec::from_iter(name.split('_').map(|part| if is_constant(part) { part } else { "*" })).join("_")
 }
 
 /// Leaves out comments, strings, numbers and operators.
@@ -153,7 +223,7 @@ fn after<'a>(text: &'a str, end: &str) -> &'a str {
     text.split_once(end).unwrap_or_default().1
 }
 
-fn after_string(text: &str, quote: char, has_escapes: bool) -> &str {
+pub(super) fn after_string(text: &str, quote: char, has_escapes: bool) -> &str {
     let mut chars = text.chars();
     while let Some(c) = chars.next().filter(|c| *c != quote) {
         if c == '\\' && has_escapes {

@@ -2,11 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::Range,
     time::SystemTime,
 };
 
 use loadgen_calls::{
-    Call, Outcome, Protocol,
+    Call, Outcome,
     control::{CallId, Change, Event},
 };
 use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
@@ -86,7 +87,7 @@ impl Log {
     }
 
     fn begin(&mut self, id: CallId, call: Call, at_s: f64) -> Option<()> {
-        let Call { name, previous, protocol, access, is_pipelined } = call;
+        let Call { name, previous, protocol, access, is_pipelined, only } = call;
         let (caller, callee) = (self.members.get(&id.caller)?.clone(), self.members.get(&id.callee)?.clone());
         let new = self.mask(CallCount {
             caller,
@@ -94,6 +95,7 @@ impl Log {
             name,
             previous,
             protocol,
+            only,
             first_s: at_s,
             ..CallCount::default()
         });
@@ -110,6 +112,7 @@ impl Log {
             .find(|one| (one.from_s..one.to_s + AFTERMATH_S).contains(&at_s));
         let one = CallCount {
             access,
+            only,
             count: 1,
             pipelined: is_pipelined.into(),
             during_faults: near.is_some().into(),
@@ -127,7 +130,7 @@ impl Log {
 
     /// Removes the values from paths and keys. The names of tables are no values.
     fn mask(&mut self, mut kind: CallCount) -> CallCount {
-        if matches!(kind.protocol, Protocol::Http | Protocol::Redis) {
+        if kind.protocol.has_values() {
             let names = self.names.entry(kind.callee.clone()).or_default();
             for name in [&mut kind.name, &mut kind.previous] {
                 let masked = names.learn(name);
@@ -151,9 +154,22 @@ impl Log {
         self.kinds.clone().into_iter().map(|kind| self.mask(kind)).collect()
     }
 
-    pub(super) fn counts(&mut self) -> Vec<CallCount> {
+    /// Leaves out the kinds that have only come in these times, s.
+    pub(super) fn counts(&mut self, left_out: &[Range<f64>]) -> Vec<CallCount> {
+        let is_left_out = |at_s: f64| left_out.iter().rev().any(|span| span.contains(&at_s));
+        let mut suspects =
+            BTreeSet::from_iter((0..self.kinds.len()).filter(|kind| {
+                is_left_out(self.kinds[*kind].first_s) && is_left_out(self.kinds[*kind].last_s)
+            }));
+        for entry in &self.recent {
+            if suspects.contains(&entry.kind) && !is_left_out(entry.at_s) {
+                suspects.remove(&entry.kind);
+            }
+        }
         let mut sums = BTreeMap::new();
-        for kind in self.masked_kinds() {
+        for (_, kind) in
+            self.masked_kinds().into_iter().enumerate().filter(|(kind, _)| !suspects.contains(kind))
+        {
             sums.entry(key(&kind)).and_modify(|sum| merge(sum, &kind)).or_insert(kind);
         }
         sums.into_values().collect()
@@ -192,7 +208,7 @@ impl Log {
         wanted.extend(
             (0..self.recent.len()).rev().filter(|place| self.recent[*place].fault.is_some()).take(AROUND),
         );
-        RecordedCalls { counts: self.counts(), near_faults: self.records(|place| wanted.contains(&place)) }
+        RecordedCalls { counts: self.counts(&[]), near_faults: self.records(|place| wanted.contains(&place)) }
     }
 }
 
@@ -210,11 +226,14 @@ fn merge(sum: &mut CallCount, more: &CallCount) {
     sum.last_fault = sum.last_fault.max(more.last_fault);
     sum.last_s = sum.last_s.max(more.last_s);
     sum.merged |= more.merged;
+    sum.only = sum.only.and(more.only);
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::{Duration, UNIX_EPOCH};
+
+    use loadgen_calls::Protocol;
 
     use super::*;
 
@@ -240,6 +259,22 @@ mod tests {
         let [sum] = &calls.counts[..] else { panic!("{calls:?}") };
         assert_eq!((sum.count, sum.during_faults, sum.last_fault), (26, 2, Some(7)));
         assert_eq!([&sum.name, &calls.near_faults[0].name], ["GET /carts/*/items"; 2]);
+    }
+
+    #[test]
+    fn what_only_comes_during_checks_can_be_left_out() {
+        let mut log = Log::new(UNIX_EPOCH, [(1, "app".into()), (2, "api".into())].into());
+        for (number, name) in (0..).zip(["audit", "order", "order", "order", "audit"]) {
+            let (id, call) = (
+                CallId { caller: 1, callee: 2, port: 1, number },
+                Call { name: name.into(), ..Call::default() },
+            );
+            log.add(Event(UNIX_EPOCH + Duration::from_secs(number), id, Change::Began(call)));
+        }
+        assert_eq!(
+            Vec::from_iter(log.counts(&[0.0..1.5, 2.5..5.0]).into_iter().map(|kind| kind.name)),
+            ["order"]
+        );
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod names;
 
 use std::{
     collections::BTreeMap,
+    ops::Range,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -118,8 +119,9 @@ impl Calls {
         self.log.lock().heal(fault, at.as_secs_f64());
     }
 
-    pub(crate) fn counts(&self) -> Vec<CallCount> {
-        self.log.lock().counts()
+    /// Each kind of call, but for those that have only come in these times.
+    pub(crate) fn counts(&self, left_out: &[Range<f64>]) -> Vec<CallCount> {
+        self.log.lock().counts(left_out)
     }
 
     /// All calls that are still known.

@@ -15,6 +15,9 @@ pub(super) struct Names(BTreeMap<String, BTreeSet<String>>);
 impl Names {
     /// Takes note of a name, and returns it with `*` for what is known to be a value.
     pub(super) fn learn(&mut self, name: &str) -> String {
+        // An operation may follow the path. Programmers name those, however many there are.
+        let (name, operation) =
+            name.split_at(name.match_indices(' ').nth(1).map_or(name.len(), |(at, _)| at));
         let mut masked = String::new();
         for piece in name.split_inclusive(SEPARATORS) {
             let part = piece.trim_end_matches(SEPARATORS);
@@ -22,7 +25,7 @@ impl Names {
             let is_value = !masked.is_empty() && !part.is_empty() && self.is_value(&masked, part);
             masked.extend([if is_value { "*" } else { part }, &piece[part.len()..]]);
         }
-        masked
+        masked + operation
     }
 
     fn is_value(&mut self, start: &str, part: &str) -> bool {

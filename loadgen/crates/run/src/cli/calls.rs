@@ -2,11 +2,15 @@
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
+use loadgen_calls::name::UNNAMED;
 use loadgen_record::calls::CallRecord;
 use loadgen_scenario::fault::CLIENTS;
 
 /// How many lines each part has at most.
 const MAX_LINES: usize = 60;
+
+const WITHOUT_TLS: &str = "To turn it off, start the server with:\n  MySQL: --tls-version=''\n  MariaDB: --skip-ssl\n  PostgreSQL: -c ssl=off\n\
+                           Clients that insist on it need ssl-mode=DISABLED or sslmode=disable. Others need a URL such as http:// or amqp://";
 
 /// The calls that each request has caused, and the others. Requests were sent one at a time, so a call belongs to the one
 /// that its caller was serving.
@@ -33,6 +37,11 @@ pub(super) fn list(calls: &[CallRecord]) -> String {
             "calls in the background",
             &Vec::from_iter(background.into_iter().map(|(_, line)| line)),
         );
+    }
+    let encrypted = calls.iter().filter(|call| call.caller != CLIENTS && call.name == UNNAMED[1]);
+    let links = BTreeSet::from_iter(encrypted.map(|call| format!("from {} to {}", call.caller, call.callee)));
+    if !links.is_empty() {
+        let _ = writeln!(text, "TLS hides the calls {}. {WITHOUT_TLS}", Vec::from_iter(links).join(", "));
     }
     text
 }

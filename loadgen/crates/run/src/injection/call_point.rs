@@ -47,7 +47,7 @@ impl AtCall {
             callees,
             name: point.call.name.clone(),
             is_exact: calls
-                .counts()
+                .counts(&[])
                 .iter()
                 .any(|seen| !seen.merged && seen.point(point.phase).call == point.call),
             previous: kind.crash_point().previous.clone(),

@@ -89,7 +89,7 @@ impl Rules {
             .iter()
             .map(|check| Checker::new(check, &site))
             .collect::<Result<Vec<_>, _>>()?;
-        let runner = Runner { site, collector, secrets, invocations: 0.into() };
+        let runner = Runner { site, collector, secrets, invocations: 0.into(), checking: Default::default() };
         for check in &checks {
             runner.ledger().entry(check.key());
         }

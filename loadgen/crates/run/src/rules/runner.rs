@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File, Permissions},
     io::{self, Write as _},
+    ops::Range,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::Stdio,
@@ -175,6 +176,8 @@ pub(super) struct Runner {
     pub(super) collector: Arc<Collector>,
     pub(super) secrets: Secrets,
     pub(super) invocations: AtomicU64,
+    /// When each execution of a check began and ended, on the collector's clock.
+    pub(super) checking: Mutex<Vec<Range<f64>>>,
 }
 
 impl Runner {
@@ -196,6 +199,11 @@ impl Runner {
         let captured = Mutex::new(Captured::default());
         let sink = |stream, bytes: &[u8]| captured.lock().push(stream, bytes);
         let from_s = self.collector.now_s();
+        let check = (job.source == Source::Check).then(|| {
+            let mut checking = self.checking.lock();
+            checking.push(from_s..from_s + limit.as_secs_f64());
+            checking.len() - 1
+        });
         let cut = async {
             tokio::select! {
                 () = sleep(limit) => Ending::TimedOut,
@@ -220,6 +228,9 @@ impl Runner {
             sink(Stream::Err, error.to_string().as_bytes());
             Err(Ending::Error)
         });
+        if let Some(place) = check {
+            self.checking.lock()[place].end = self.collector.now_s();
+        }
         let mut execution = Execution {
             source: job.source,
             name: job.name.clone(),

@@ -1,6 +1,9 @@
 //! The part that checks, test commands and logs have in the steady state.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    ops::Range,
+    time::{Duration, SystemTime},
+};
 
 use futures_util::future::join_all;
 use loadgen_judge::excuses::Hit;
@@ -56,6 +59,12 @@ impl Rules {
             ledger.violated().cloned().collect()
         })
         .await
+    }
+
+    /// When checks have run, in seconds since `start`.
+    pub(crate) fn times_of_checks(&self, start: Instant) -> Vec<Range<f64>> {
+        let zero_s = (start - self.runner.collector.epoch).as_secs_f64();
+        self.runner.checking.lock().iter().map(|span| span.start - zero_s..span.end - zero_s).collect()
     }
 
     /// Whether every check holds now. Nothing is recorded.

@@ -326,6 +326,8 @@ impl Trials<'_> {
         }
         self.save(course).await;
         let (trial, counts) = (course.trials.last()?.clone(), self.steady.tally.total());
+        // The calls of a check are not the application's.
+        let checking = self.steady.rules.map(|rules| rules.times_of_checks(self.start)).unwrap_or_default();
         let status = Status {
             operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
 
@@ -333,7 +335,7 @@ impl Trials<'_> {
             has_last_rules: self.steady.rules.is_some_and(Rules::has_last_rules),
             members: Members::of(&*self.cluster).await,
             files: crash_point::count(&*self.cluster).await,
-            calls: self.injector.calls.as_ref().map(|calls| calls.counts()).unwrap_or_default(),
+            calls: self.injector.calls.as_ref().map(|calls| calls.counts(&checking)).unwrap_or_default(),
             missed: trial.fault_numbers().map(|fault| self.evidence.has(fault, finding::MISSED)).collect(),
             trial,
         };

@@ -56,23 +56,35 @@ struct Armed {
 
 impl Armed {
     /// Counts a message, and returns whether it is hit.
-    fn hits(&mut self, connection: &Connection, phase: Phase, Seen { call, outcome, .. }: &Seen) -> bool {
+    fn hits(
+        &mut self,
+        connection: &Connection,
+        phase: Phase,
+        Seen { call, outcome, former, .. }: &Seen,
+    ) -> bool {
         let wanted = &self.breakpoint;
         let is_in_packet = match outcome {
-            None => !wanted.is_for_rejection || connection.conversation.awaits_http_response(),
+            None if wanted.is_for_rejection => connection.conversation.awaits_http_response(),
+            // A delivery is the only message of its call, so a fault may name either half.
+            None => wanted.phase == Phase::Request || call.only == Some(Phase::Reply),
+            Some(_) if call.only.is_some() || (wanted.phase, phase) != (Phase::Reply, Phase::Reply) => false,
             Some(Outcome::Closed) => false,
-            Some(Outcome::Empty) if call.access >= Access::Write => {
+            Some(Outcome::Empty | Outcome::Nil) if call.access >= Access::Write => {
                 connection.last_used >= self.since + wanted.skips_empty_for
             }
-            Some(_) => phase == Phase::Reply,
+            Some(_) => true,
+        };
+        let is_named = |name: &str, previous: &str| {
+            (wanted.name == name || (!wanted.is_exact && name::matches(&wanted.name, name)))
+                && wanted.previous.as_ref().is_none_or(|wanted| name::matches(wanted, previous))
         };
         let is_match = self.matched < wanted.skip + self.count
             && is_in_packet
-            && wanted.phase == phase
             && wanted.callers.contains(&connection.id.caller)
             && wanted.callees.contains(&connection.id.callee)
-            && (wanted.name == call.name || (!wanted.is_exact && name::matches(&wanted.name, &call.name)))
-            && wanted.previous.as_ref().is_none_or(|previous| name::matches(previous, &call.previous));
+            && (is_named(&call.name, &call.previous) || former.as_ref().is_some_and(|[name, previous]| is_named(name, previous)))
+            // What 0.1.5 did not see as a call does not count for a pattern that matched its `TCP`.
+            && (former.is_some() || !name::matches(&wanted.name, name::UNNAMED[0]));
         self.matched += u32::from(is_match);
         is_match && self.matched > wanted.skip
     }
@@ -110,13 +122,14 @@ impl Observer {
             return vec![Output::Pass(link, packet)];
         };
         connection.last_used = now;
-        for seen in connection.read(phase, segment, packet.data()) {
+        let calls = connection.read(phase, segment, packet.data()).into_iter().map(|seen| (seen, true));
+        for (seen, is_call) in calls.chain(connection.conversation.take_turn().map(|turn| (turn, false))) {
             let id = CallId { number: seen.number, ..id };
             let can_stop = connection.fault.is_none() && !packet.data().is_empty();
             let hit = self.breakpoints.iter_mut().find_map(|(number, armed)| {
                 (can_stop && armed.hits(connection, phase, &seen)).then_some((*number, armed.action))
             });
-            if self.events.len() < MAX_EVENTS {
+            if is_call && self.events.len() < MAX_EVENTS {
                 self.events.push(Event(
                     now,
                     id,

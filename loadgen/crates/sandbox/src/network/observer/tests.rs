@@ -3,6 +3,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use super::*;
 
 const GET: &str = "GET /a HTTP/1.1\r\n\r\n";
+const OK: &str = "HTTP/1.1 204 -\r\n\r\n";
 const POP: &str = "*2\r\n$4\r\nLPOP\r\n$4\r\njobs\r\n";
 
 /// An observer with one breakpoint, and the next sequence numbers of each connection.
@@ -10,12 +11,16 @@ struct Bench(Observer, BTreeMap<u16, [u32; 2]>);
 
 impl Bench {
     fn new(phase: Phase, skip: u32, is_for_rejection: bool) -> Self {
+        Self::named("*", phase, skip, is_for_rejection)
+    }
+
+    fn named(name: &str, phase: Phase, skip: u32, is_for_rejection: bool) -> Self {
         let mut observer = Observer::new([(Host(1), 1), (Host(2), 2)].into(), None);
         observer.add_server(Host(2), 80);
         let breakpoint = Breakpoint {
             callers: vec![1],
             callees: vec![2],
-            name: "*".into(),
+            name: name.into(),
             is_exact: false,
             previous: None,
             phase,
@@ -88,4 +93,35 @@ fn connections_and_events_are_bounded_but_a_held_call_is_not_forgotten() {
     (100..21_000).for_each(|port| drop(bench.send(port, Phase::Request, GET)));
     assert!(bench.0.connections.len() <= MAX_CONNECTIONS && bench.0.events.len() == MAX_EVENTS);
     assert_eq!(bench.execute(Command::Clear(0)), [GET]);
+}
+
+#[test]
+fn a_fault_that_was_stored_with_an_earlier_name_hits_the_same_message() {
+    let post = |path: &str, body: &str| {
+        format!("POST {path} HTTP/1.1\r\nContent-Length: {}\r\n\r\n{body}", body.len())
+    };
+    let graphql = ["query Price { a }", "mutation Charge { b }"]
+        .map(|text| post("/graphql", &format!(r#"{{"query":"{text}"}}"#)));
+    let account = ["/account/debit", "/account/credit"].map(|path| post(path, ""));
+    let nats = ["PUB a 0\r\n\r\nPUB a 0\r\n\r\n", "PING\r\n"].map(str::to_owned);
+
+    for (name, skip, [first, second], reply) in [
+        ("POST /graphql", 1, &graphql, OK),
+        ("POST /graphql mutation Charge", 0, &graphql, OK),
+        ("POST /account/*", 1, &account, OK),
+        ("TCP", 1, &nats, "+OK\r\n"),
+        ("*", 1, &nats, "+OK\r\n"),
+    ] {
+        let mut bench = Bench::named(name, Phase::Request, skip, false);
+        let writes = [(Phase::Request, &**first), (Phase::Reply, reply), (Phase::Request, second)];
+        assert_eq!(writes.map(|(phase, data)| bench.send(1, phase, data).len()), [1, 1, 0], "{name}");
+    }
+}
+
+#[test]
+fn a_delivery_counts_once_for_either_half() {
+    for phase in [Phase::Request, Phase::Reply] {
+        let mut bench = Bench::named("MSG jobs", phase, 1, false);
+        assert_eq!([(); 2].map(|()| bench.send(1, Phase::Reply, "MSG jobs 1 0\r\n\r\n").len()), [1, 0]);
+    }
 }

@@ -1,3 +1,6 @@
+mod brokers;
+mod services;
+
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use crate::{
@@ -132,6 +135,7 @@ fn mysql_is_followed_through_prepared_statements_and_long_results() {
 #[test]
 fn redis_is_followed_through_nested_replies_and_pushes() {
     check(&redis(), &["AUTH: error WRONGPASS", "SET cart:*: ok", "EVALSHA-3f2a: ok", "BLPOP jobs: empty"]);
+    check(&turns([resp(&["EVAL x 1 lock:1"]), b"$-1\r\n".into()]), &["EVAL lock:*: nil"]);
 }
 
 #[test]
@@ -184,6 +188,60 @@ fn names_hold_no_values() {
 }
 
 #[test]
+fn when_in_doubt_a_statement_is_a_write() {
+    use crate::protocols::Kind::{Commit, Read, Session, Write};
+    for (text, name, kind, former) in [
+        ("SET STATEMENT max_statement_time=1 FOR INSERT INTO a VALUES (1)", "INSERT a", Write, "SET"),
+        ("SET LOCAL role = a; SELECT 1 FROM b", "SELECT b", Read, "SET"),
+        ("RELEASE SAVEPOINT a; COMMIT", "COMMIT", Commit, "RELEASE"),
+        ("WITH a AS (SELECT 1 FROM b) MERGE INTO c USING a ON true", "MERGE c", Write, "SELECT b"),
+        ("SELECT id, debit(id, 5) FROM accounts", "SELECT accounts", Write, "SELECT accounts"),
+        ("SELECT pg_notify('a', 'b')", "SELECT pg_notify", Write, "SELECT pg_notify"),
+        ("SET @id = next_ticket()", "SET", Write, "SET"),
+        ("XA COMMIT 'a'", "XA", Write, "query"),
+        (
+            "SELECT count(*), coalesce(max(a), 0) FROM b WHERE c IN(1) AND NOT(d)",
+            "SELECT b",
+            Read,
+            "SELECT b",
+        ),
+        ("SET names utf8", "SET", Session, "SET"),
+        ("/* ping */ ;", "query", Session, "query"),
+    ] {
+        let request = sql::request(text.as_bytes(), Dialect::Postgres);
+        assert_eq!(
+            (&*request.name, request.kind, &*request.former.unwrap().0),
+            (name, kind, former),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn statements_in_one_message_may_begin_a_transaction() {
+    let seen =
+        Conversation::default().read(Request, &pg(&["QSET a = 1; BEGIN; UPDATE b SET c = 1", "QCOMMIT"]));
+    let facts = Vec::from_iter(
+        seen.iter().map(|one| (one.call.access, &*one.call.previous, &*one.former.as_ref().unwrap()[1])),
+    );
+    assert_eq!(facts, [(Access::Write, "", ""), (Access::Commit, "UPDATE b", "")]);
+}
+
+#[test]
+fn the_attributes_of_a_mysql_query_are_skipped() {
+    let body =
+        b"\x03\x02\x01\x00\x01\xfe\x00\x05trace\x03\x00\x01n\x08SELECT a\x01\x00\x00\x00DELETE FROM jobs";
+    let seen = Conversation::default().read(Request, &[&[body.len() as u8, 0, 0, 0], &body[..]].concat());
+    assert_eq!(seen[0].call.name, "DELETE jobs");
+}
+
+#[test]
+fn a_route_is_no_item_of_a_collection() {
+    let paths = ["/account/debit", "/users/reset-password", "/account/alice"];
+    assert_eq!(paths.map(name::path), ["/account/debit", "/users/reset-password", "/account/*"]);
+}
+
+#[test]
 fn a_star_stands_for_one_segment_of_a_path() {
     let patterns = ["*", "get *", "GET /*/*/items", "GET /orders/*", "GET /orders", "POST *"];
     assert_eq!(
@@ -204,11 +262,14 @@ fn an_endless_head_or_pipeline_is_given_up() {
 proptest! {
     #[test]
     fn damaged_traffic_only_gets_short_printable_names(
-        protocol in 0..4_usize,
+        protocol in 0..12_usize,
         damage in vec((any::<Index>(), 0..60_usize, any::<u8>()), 1..6),
         piece in 20..2000_usize,
     ) {
-        let mut dialogue = [http, postgres, mysql, redis][protocol]();
+        let mut dialogue = [
+            http, postgres, mysql, redis, services::grpc, services::fastcgi, services::mongodb, services::memcached,
+            brokers::amqp, brokers::kafka, brokers::nats, brokers::subscriber,
+        ][protocol]();
         for (write, at, byte) in damage {
             let bytes = &mut write.get_mut(&mut dialogue).1;
             let at = at % bytes.len();
