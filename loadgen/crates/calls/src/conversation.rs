@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use crate::{
-    Access, Call, Outcome, Phase, Protocol,
+    Access, Call, Former, Outcome, Phase, Protocol,
     name::UNNAMED,
     protocols::{self, Awaits, Found, Kind, MAX_HEAD, MAX_OPEN, Message, Parser, Request, Step, Stop},
 };
@@ -17,8 +17,6 @@ pub struct Seen {
     pub call: Call,
     /// `None` for the request.
     pub outcome: Option<Outcome>,
-    /// Its name and the previous one in 0.1.5, which stored faults use; `None` if that saw no such call.
-    pub former: Option<[String; 2]>,
 }
 
 /// Both directions of a connection. While its protocol is unknown, each change of direction is another chance to detect it.
@@ -34,7 +32,7 @@ pub struct Conversation {
     open: VecDeque<(Awaits, Seen)>,
     count: u64,
     transaction: Transaction,
-    /// The same for [`Seen::former`].
+    /// The same for [`Call::former`].
     former_transaction: Transaction,
 }
 
@@ -57,20 +55,28 @@ impl Conversation {
             (Some((_, parser)), Phase::Reply) => {
                 self.replies.read(bytes, |rest| parser.reply(rest, &mut found))
             }
-            (None, Phase::Request) if is_turn => {
-                let name = UNNAMED[usize::from(matches!(bytes, [20..=23, 3, ..]))];
-                return self.note(phase, Found(vec![Message::Call(Request::new(name, Kind::Write))]));
-            }
+            (None, Phase::Request) if is_turn => return self.begin_unnamed(bytes),
             (None, Phase::Request) => return Vec::new(),
             (None, Phase::Reply) => return self.abandon(&Outcome::Unknown),
         };
+        // It only looked like that protocol, or has gone on in TLS.
+        if !is_understood
+            && is_turn
+            && phase == Phase::Request
+            && found.0.is_empty()
+            && self.protocol().was_unnamed()
+        {
+            return [self.abandon(&Outcome::Unknown), self.begin_unnamed(bytes)].concat();
+        }
         let mut seen = self.note(phase, found);
         let has_turned = is_turn && (before.is_some() || phase == Phase::Request);
         let turn = (has_turned && self.protocol().was_unnamed()).then(|| Seen {
             number: seen.first().map_or(self.count.saturating_sub(1), |first| first.number),
-            call: Call { name: UNNAMED[0].to_owned(), access: Access::Commit, ..Call::default() },
+            call: Call {
+                former: Some(Former { name: UNNAMED[0].to_owned(), previous: String::new(), is_write: true }),
+                ..Call::default()
+            },
             outcome: (phase == Phase::Reply).then_some(Outcome::Unknown),
-            former: Some([UNNAMED[0].to_owned(), String::new()]),
         });
         if !is_understood || self.open.len() > MAX_OPEN {
             seen.extend(self.abandon(&Outcome::Unknown));
@@ -99,6 +105,11 @@ impl Conversation {
 
     fn protocol(&self) -> Protocol {
         self.parser.as_ref().map_or(Protocol::Other, |(protocol, _)| *protocol)
+    }
+
+    fn begin_unnamed(&mut self, bytes: &[u8]) -> Vec<Seen> {
+        let name = UNNAMED[usize::from(matches!(bytes, [20..=23, 3, ..]))];
+        self.note(Phase::Request, Found(vec![Message::Call(Request::new(name, Kind::Write))]))
     }
 
     /// Takes note of the messages in one packet.
@@ -134,8 +145,8 @@ impl Conversation {
         let protocol = protocol.unwrap_or(self.protocol());
         let former = former.filter(|_| !protocol.was_unnamed()).map(|(name, kind)| {
             let previous = self.former_transaction.previous();
-            self.former_transaction.add(&name, kind);
-            [name, previous]
+            let is_write = self.former_transaction.add(&name, kind) >= Access::Write;
+            Former { name, previous, is_write }
         });
         let previous = self.transaction.previous();
         let kinds = if statements.is_empty() { vec![kind] } else { statements };
@@ -143,8 +154,8 @@ impl Conversation {
             kinds.into_iter().map(|kind| self.transaction.add(&name, kind)).max().unwrap_or_default();
         let only = (awaits == Awaits::Nothing).then_some(phase);
         self.count += 1;
-        let call = Call { name, previous, protocol, access, is_pipelined: true, only };
-        Seen { number: self.count - 1, call, outcome: None, former }
+        let call = Call { name, previous, protocol, access, is_pipelined: true, only, former };
+        Seen { number: self.count - 1, call, outcome: None }
     }
 }
 

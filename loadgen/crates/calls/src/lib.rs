@@ -62,9 +62,15 @@ impl Protocol {
         matches!(self, Self::Http | Self::Http2 | Self::Grpc)
     }
 
-    /// Whether the second word of a name is a path, a key or a topic, which may have values in it.
-    pub fn has_values(self) -> bool {
-        !matches!(self, Self::Postgres | Self::MySql | Self::MongoDb | Self::Grpc | Self::Other)
+    /// If the second word of a name is a path, a key or a topic, which may have values in it, what separates its parts.
+    pub fn separators(self) -> Option<&'static [char]> {
+        match self {
+            Self::Http | Self::Http2 | Self::FastCgi | Self::Redis | Self::Memcached => {
+                Some(&[' ', '/', ':'])
+            }
+            Self::Amqp | Self::Kafka | Self::Nats => Some(&[' ', '/', ':', '.']),
+            Self::Postgres | Self::MySql | Self::MongoDb | Self::Grpc | Self::Other => None,
+        }
     }
 
     /// Whether 0.1.5 named its calls `TCP`.
@@ -103,6 +109,19 @@ pub struct Call {
     pub is_pipelined: bool,
     /// Its only half, if it is a single message: a request without a reply, or a delivery by a broker.
     pub only: Option<Phase>,
+    /// `None` if 0.1.5 saw no such call.
+    pub former: Option<Former>,
+}
+
+/// What 0.1.5 took a call for. Stored faults refer to that.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Former {
+    /// See [`Call::name`].
+    pub name: String,
+    /// See [`Call::previous`].
+    pub previous: String,
+    /// Whether it was a write.
+    pub is_write: bool,
 }
 
 /// How a call has ended.
@@ -112,7 +131,7 @@ pub enum Outcome {
     Ok,
     /// It has found or changed nothing.
     Empty,
-    /// A script has returned nothing, which says little about what it has changed.
+    /// A script or a procedure has returned nothing, which says little about what it has changed.
     Nil,
     /// The transaction was rolled back, even if the call was a `COMMIT`.
     RolledBack,

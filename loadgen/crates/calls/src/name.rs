@@ -73,12 +73,18 @@ pub(crate) fn key(key: &str) -> String {
 
 /// `orders.*.created` for the topic, subject or routing key `orders.17.created`.
 pub(crate) fn topic(topic: &[u8]) -> String {
+    // An address has dots of its own, so nothing after the first part can be told from it.
+    let text = String::from_utf8_lossy(topic);
+    if text.contains('@') {
+        return text.split_once('.').map_or_else(|| "*".to_owned(), |(first, _)| key(first) + ".*");
+    }
     // NATS has its own subjects in capitals.
     let is_constant = |part: &str| {
-        topic.starts_with(b"$") && part.bytes().all(|byte| byte == b'$' || byte.is_ascii_uppercase())
+        (part.starts_with('$') || text.starts_with("$JS.API."))
+            && part.bytes().all(|byte| byte == b'$' || byte.is_ascii_uppercase())
     };
     let masked = |part: &str| if is_constant(part) { part.to_owned() } else { key(part) };
-    mask(String::from_utf8_lossy(topic).split('.').take(4), ROUTES, masked).join(".")
+    mask(text.split('.').take(4), ROUTES, masked).join(".")
 }
 
 /// A name that a programmer has given to a method or a collection, if it is one.

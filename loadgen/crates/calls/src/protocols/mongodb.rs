@@ -18,6 +18,10 @@ const NO_CALLS: &str =
 const READS: &str =
     "find getMore count distinct listCollections listIndexes listDatabases dbStats collStats serverStatus";
 
+/// The other commands whose argument is a collection, and not a user's name, say.
+const ON_COLLECTIONS: &str =
+    "insert update delete findAndModify findandmodify aggregate create drop createIndexes";
+
 pub(super) fn detect(bytes: &[u8]) -> bool {
     matches!(header(bytes), Ok([_, _, 0, OP_QUERY | OP_COMPRESSED | OP_MSG]))
 }
@@ -35,7 +39,7 @@ impl Parser for MongoDb {
         let request = match code {
             OP_MSG => command(body(message).unwrap_or_default(), length as usize <= message.len() + 16),
             OP_COMPRESSED => Some(Request::new("compressed", Kind::Write)),
-            // Drivers only use it for their first `hello`.
+            OP_QUERY => query(message, length as usize <= message.len() + 16),
             _ => None,
         };
         match request {
@@ -81,6 +85,20 @@ fn body(message: &[u8]) -> Option<&[u8]> {
     Some(fields.0)
 }
 
+/// Today's drivers only use this older message for their first `hello`.
+fn query(message: &[u8], is_whole: bool) -> Option<Request> {
+    let rest = message.get(4..)?;
+    let (namespace, rest) = rest.split_at(rest.iter().position(|byte| *byte == 0)?);
+    if !namespace.ends_with(b".$cmd") {
+        return Some(Request::new("find", Kind::Read));
+    }
+    let body = rest.get(9..)?;
+    command(
+        elements(body).find(|(_, name, _)| *name == b"$query").map_or(body, |(.., inner)| inner),
+        is_whole,
+    )
+}
+
 /// `None` if it is no call.
 fn command(body: &[u8], is_whole: bool) -> Option<Request> {
     let Some(first @ (_, verb, _)) = elements(body).next() else {
@@ -98,7 +116,7 @@ fn command(body: &[u8], is_whole: bool) -> Option<Request> {
     let collection =
         elements(body).find(|(_, name, _)| verb == "getMore" && *name == b"collection").unwrap_or(first);
     let collection = match collection {
-        (STRING, _, [_, _, _, _, text @ .., 0]) => {
+        (STRING, _, [_, _, _, _, text @ .., 0]) if lists(READS, verb) || lists(ON_COLLECTIONS, verb) => {
             String::from_utf8_lossy(text).split('.').map(sql::without_numbers).collect()
         }
         _ => Vec::new(),

@@ -49,7 +49,8 @@ pub(super) struct MySql {
 /// A command that awaits its reply.
 enum Open {
     Login,
-    Call { counts_rows: bool },
+    /// For a write, with its outcome if it has changed no row.
+    Call(Option<Outcome>),
     Prepare(Request),
     Other,
 }
@@ -70,13 +71,13 @@ impl Parser for MySql {
         let id = rest.first_chunk().copied().unwrap_or_default();
         let mut call = |request: Request| {
             // What a procedure has changed is not in its reply.
-            let counts_rows = request.kind == Kind::Write
-                && request.statements.is_empty()
+            let is_write = request.kind == Kind::Write;
+            let counts_rows = request.statements.is_empty()
                 && ["INSERT", "UPDATE", "DELETE", "REPLACE"]
                     .iter()
                     .any(|verb| request.name.starts_with(verb));
             found.call(request);
-            Open::Call { counts_rows }
+            Open::Call(is_write.then_some(if counts_rows { Outcome::Empty } else { Outcome::Nil }))
         };
         let open = match *command {
             COM_QUERY => call(query(rest)),
@@ -114,7 +115,7 @@ impl Parser for MySql {
             }
             (None | Some(Open::Prepare(_) | Open::Other), _) => {}
             (_, &[ERR, a, b, ..]) => found.reply(Outcome::Error(u16::from_le_bytes([a, b]).to_string())),
-            (Some(Open::Call { counts_rows: true }), [OK, 0, ..]) => found.reply(Outcome::Empty),
+            (Some(Open::Call(Some(outcome))), [OK, 0, ..]) => found.reply(outcome),
             _ => found.reply(Outcome::Ok),
         }
         Ok(length)

@@ -49,7 +49,7 @@ fn of_object(object: &Value) -> Option<(String, Kind)> {
         Some(document) => of_graphql(document, named("operationName")),
         // A persisted query has only its name.
         None => {
-            let is_rpc = ["jsonrpc", "params", "id"].iter().any(|key| object.get(key).is_some());
+            let is_rpc = ["jsonrpc", "params"].iter().any(|key| object.get(key).is_some());
             Some((named("operationName").or(named("method").filter(|_| is_rpc))?.to_owned(), Kind::Write))
         }
     }

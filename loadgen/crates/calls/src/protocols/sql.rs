@@ -66,17 +66,21 @@ impl Word<'_> {
 pub(crate) fn request(text: &[u8], dialect: Dialect) -> Request {
     let text = String::from_utf8_lossy(text);
     let words = words(&text, dialect);
+    let mut statements = Vec::from_iter(words.split(|word| word.is_any(";")).filter_map(with_effects));
+    let mut autocommit = None;
     if matches!(&words[..], [verb, rest @ ..] if verb.is_any("SET") && rest.iter().any(|word| word.is_any("AUTOCOMMIT")))
     {
         let settings = text.to_ascii_lowercase().replace(' ', "");
         let is_off =
             ["autocommit=0", "autocommit=off", "autocommit=false"].iter().any(|off| settings.contains(off));
-        return Request::new("SET", Kind::Autocommit(!is_off));
+        let set = Request::new("SET", Kind::Autocommit(!is_off));
+        autocommit.clone_from(&set.former);
+        statements.splice(..statements.len().min(1), [set]);
     }
-    let statements = Vec::from_iter(words.split(|word| word.is_any(";")).filter_map(with_effects));
     let formers = statements.iter().filter_map(|one| one.former.clone());
-    let former =
-        formers.min_by_key(|(_, kind)| *kind != Kind::Write).unwrap_or((UNKNOWN.to_owned(), Kind::Session));
+    let former = autocommit
+        .or_else(|| formers.min_by_key(|(_, kind)| *kind != Kind::Write))
+        .unwrap_or((UNKNOWN.to_owned(), Kind::Session));
     let rank = |one: &&Request| [Kind::Write, Kind::Commit, Kind::Read].map(|kind| one.kind != kind);
     // Without any word, it is a keepalive.
     let unknown = || {
@@ -113,10 +117,12 @@ fn with_effects(words: &[Word]) -> Option<Request> {
         || first.is_any(FURTHER_WRITES).then(|| Request::new(first.text.to_ascii_uppercase(), Kind::Write));
     let request = inner.and_then(statement).or(plain).or_else(further)?;
     let has_effect = |word: &Word| {
-        let is_own = !word.is_any(BUILT_IN)
-            && !word.is_any(PURE)
-            && !["pg_", "json"].iter().any(|start| word.text.to_ascii_lowercase().starts_with(start));
-        word.next == Some('(') && (is_own || EFFECTS.iter().any(|start| word.text.starts_with(start)))
+        let is_own = || {
+            !word.is_any(BUILT_IN)
+                && !word.is_any(PURE)
+                && !["pg_", "json"].iter().any(|start| word.text.to_ascii_lowercase().starts_with(start))
+        };
+        word.next == Some('(') && (is_own() || EFFECTS.iter().any(|start| word.text.starts_with(start)))
     };
     let is_write = match request.kind {
         Kind::Read | Kind::Session if first.is_any("SELECT WITH SET VALUES") => {

@@ -205,6 +205,7 @@ fn when_in_doubt_a_statement_is_a_write() {
             Read,
             "SELECT b",
         ),
+        ("SET autocommit=0; INSERT INTO a VALUES (1)", "INSERT a", Write, "SET"),
         ("SET names utf8", "SET", Session, "SET"),
         ("/* ping */ ;", "query", Session, "query"),
     ] {
@@ -222,7 +223,8 @@ fn statements_in_one_message_may_begin_a_transaction() {
     let seen =
         Conversation::default().read(Request, &pg(&["QSET a = 1; BEGIN; UPDATE b SET c = 1", "QCOMMIT"]));
     let facts = Vec::from_iter(
-        seen.iter().map(|one| (one.call.access, &*one.call.previous, &*one.former.as_ref().unwrap()[1])),
+        seen.iter()
+            .map(|one| (one.call.access, &*one.call.previous, &*one.call.former.as_ref().unwrap().previous)),
     );
     assert_eq!(facts, [(Access::Write, "", ""), (Access::Commit, "UPDATE b", "")]);
 }
@@ -233,6 +235,21 @@ fn the_attributes_of_a_mysql_query_are_skipped() {
         b"\x03\x02\x01\x00\x01\xfe\x00\x05trace\x03\x00\x01n\x08SELECT a\x01\x00\x00\x00DELETE FROM jobs";
     let seen = Conversation::default().read(Request, &[&[body.len() as u8, 0, 0, 0], &body[..]].concat());
     assert_eq!(seen[0].call.name, "DELETE jobs");
+}
+
+#[test]
+fn what_only_looks_like_a_protocol_keeps_its_unnamed_calls() {
+    let dialogue = turns(["delete 17\r\n", "DELETED\r\n", "reserve\r\n", "TIMED_OUT\r\n"].map(Vec::from));
+    assert_eq!(calls(&dialogue, usize::MAX), ["delete *: ok", "TCP: reply"]);
+}
+
+#[test]
+fn a_topic_holds_no_values() {
+    let topics = ["notify.anna.smith@example.com", "$KV.coupons.QXZKTRWPLM", "orders.17.created"];
+    assert_eq!(
+        topics.map(|topic| name::topic(topic.as_bytes())),
+        ["notify.*", "$KV.coupons.*", "orders.*.created"]
+    );
 }
 
 #[test]

@@ -11,6 +11,7 @@ use loadgen_calls::{
     control::{CallId, Change, Event},
 };
 use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
+use loadgen_scenario::fault::CallName;
 use veil_types::NodeId;
 
 use super::names::Names;
@@ -55,14 +56,16 @@ pub(super) struct Log {
     index: BTreeMap<Key, usize>,
     recent: VecDeque<Entry>,
     windows: Vec<Window>,
+    /// The names that 0.1.5 gave to calls which now have another.
+    pub(super) renamed: BTreeSet<CallName>,
     /// The first call that each fault has hit, and how many it has.
     pub(super) hits: BTreeMap<usize, (CallId, u64)>,
 }
 
 impl Log {
     pub(super) fn new(started: SystemTime, members: BTreeMap<NodeId, String>) -> Self {
-        let (names, kinds, index, recent, windows, hits) = Default::default();
-        Self { started, members, names, kinds, index, recent, windows, hits }
+        let (names, kinds, index, recent, windows, renamed, hits) = Default::default();
+        Self { started, members, names, kinds, index, recent, windows, renamed, hits }
     }
 
     pub(super) fn add(&mut self, Event(time, id, change): Event) {
@@ -87,8 +90,15 @@ impl Log {
     }
 
     fn begin(&mut self, id: CallId, call: Call, at_s: f64) -> Option<()> {
-        let Call { name, previous, protocol, access, is_pipelined, only } = call;
+        let Call { name, previous, protocol, access, is_pipelined, only, former } = call;
         let (caller, callee) = (self.members.get(&id.caller)?.clone(), self.members.get(&id.callee)?.clone());
+        if let Some(former) = former.filter(|former| former.name != name && self.renamed.len() < MAX_KINDS) {
+            self.renamed.insert(CallName {
+                caller: caller.clone(),
+                callee: callee.clone(),
+                name: former.name,
+            });
+        }
         let new = self.mask(CallCount {
             caller,
             callee,
@@ -130,10 +140,10 @@ impl Log {
 
     /// Removes the values from paths and keys. The names of tables are no values.
     fn mask(&mut self, mut kind: CallCount) -> CallCount {
-        if kind.protocol.has_values() {
+        if let Some(separators) = kind.protocol.separators() {
             let names = self.names.entry(kind.callee.clone()).or_default();
             for name in [&mut kind.name, &mut kind.previous] {
-                let masked = names.learn(name);
+                let masked = names.learn(name, separators);
                 kind.merged |= masked != *name;
                 *name = masked;
             }

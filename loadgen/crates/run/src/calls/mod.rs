@@ -10,10 +10,16 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use loadgen_calls::control::{CallId, Command};
+use loadgen_calls::{
+    Phase,
+    control::{CallId, Command},
+};
 use loadgen_cluster::{Cluster, DriverError, link::OUTSIDE, process_name};
 use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
-use loadgen_scenario::{Scenario, fault::CLIENTS};
+use loadgen_scenario::{
+    Scenario,
+    fault::{CLIENTS, CallName},
+};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 use veil_types::NodeId;
@@ -117,6 +123,13 @@ impl Calls {
 
     pub(crate) fn note_heal(&self, fault: usize, at: Duration) {
         self.log.lock().heal(fault, at.as_secs_f64());
+    }
+
+    /// Whether a call is known by this very name, today's or that of 0.1.5. Its `*` then stands for values only.
+    pub(crate) fn has_name(&self, call: &CallName) -> bool {
+        let mut log = self.log.lock();
+        log.renamed.contains(call)
+            || log.counts(&[]).iter().any(|seen| !seen.merged && seen.point(Phase::Request).call == *call)
     }
 
     /// Each kind of call, but for those that have only come in these times.

@@ -46,10 +46,7 @@ impl AtCall {
             callers,
             callees,
             name: point.call.name.clone(),
-            is_exact: calls
-                .counts(&[])
-                .iter()
-                .any(|seen| !seen.merged && seen.point(point.phase).call == point.call),
+            is_exact: calls.has_name(&point.call),
             previous: kind.crash_point().previous.clone(),
             phase: point.phase,
             skip: kind.crash_point().skip.unwrap_or(0),

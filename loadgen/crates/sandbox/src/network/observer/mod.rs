@@ -56,35 +56,31 @@ struct Armed {
 
 impl Armed {
     /// Counts a message, and returns whether it is hit.
-    fn hits(
-        &mut self,
-        connection: &Connection,
-        phase: Phase,
-        Seen { call, outcome, former, .. }: &Seen,
-    ) -> bool {
+    fn hits(&mut self, connection: &Connection, phase: Phase, Seen { call, outcome, .. }: &Seen) -> bool {
         let wanted = &self.breakpoint;
-        let is_in_packet = match outcome {
-            None if wanted.is_for_rejection => connection.conversation.awaits_http_response(),
-            // A delivery is the only message of its call, so a fault may name either half.
-            None => wanted.phase == Phase::Request || call.only == Some(Phase::Reply),
-            Some(_) if call.only.is_some() || (wanted.phase, phase) != (Phase::Reply, Phase::Reply) => false,
-            Some(Outcome::Closed) => false,
-            Some(Outcome::Empty | Outcome::Nil) if call.access >= Access::Write => {
-                connection.last_used >= self.since + wanted.skips_empty_for
-            }
-            Some(_) => true,
-        };
         let is_named = |name: &str, previous: &str| {
             (wanted.name == name || (!wanted.is_exact && name::matches(&wanted.name, name)))
                 && wanted.previous.as_ref().is_none_or(|wanted| name::matches(wanted, previous))
+        };
+        let former = call.former.as_ref().filter(|former| is_named(&former.name, &former.previous));
+        let is_write = former.map_or(call.access >= Access::Write, |former| former.is_write);
+        let is_in_packet = match outcome {
+            None if wanted.is_for_rejection => connection.conversation.awaits_http_response(),
+            // A delivery is the only message of its call, so a fault may name either half.
+            None => wanted.phase == phase || call.only == Some(Phase::Reply),
+            Some(_) if call.only.is_some() || (wanted.phase, phase) != (Phase::Reply, Phase::Reply) => false,
+            Some(Outcome::Closed) => false,
+            Some(Outcome::Empty | Outcome::Nil) if is_write => {
+                connection.last_used >= self.since + wanted.skips_empty_for
+            }
+            Some(_) => true,
         };
         let is_match = self.matched < wanted.skip + self.count
             && is_in_packet
             && wanted.callers.contains(&connection.id.caller)
             && wanted.callees.contains(&connection.id.callee)
-            && (is_named(&call.name, &call.previous) || former.as_ref().is_some_and(|[name, previous]| is_named(name, previous)))
-            // What 0.1.5 did not see as a call does not count for a pattern that matched its `TCP`.
-            && (former.is_some() || !name::matches(&wanted.name, name::UNNAMED[0]));
+            // For a pattern that matched `TCP`, only what 0.1.5 saw counts.
+            && (former.is_some() || (is_named(&call.name, &call.previous) && !name::matches(&wanted.name, name::UNNAMED[0])));
         self.matched += u32::from(is_match);
         is_match && self.matched > wanted.skip
     }
