@@ -58,7 +58,15 @@ fn a_hunt_finds_the_pool_without_a_timeout() {
     let options = ["--time-limit=10m", "--set=vars.bug=pool-without-timeout"];
     let Some(summary) = hunt(&options, 1) else { return };
     assert!(summary["faults"].to_string().contains("drop_connections"), "{:#}", summary["faults"]);
-    assert!(summary["reasons"].to_string().contains("keeps failing"), "{:#}", summary["reasons"]);
+    let trial = summary["hunt"]["findings"][0]["trial"].as_str().unwrap();
+    // Every service has such a pool. Only the application's is behind requests.
+    let symptom = if ["worker", "payments"].iter().any(|name| trial.contains(name)) {
+        "every-order-has-an-invoice"
+    } else {
+        "keeps failing"
+    };
+    assert!(trial.starts_with("silent drop_connections"), "{trial}");
+    assert!(summary["reasons"].to_string().contains(symptom), "{:#}", summary["reasons"]);
 }
 
 #[test]
