@@ -15,8 +15,8 @@ use loadgen_scenario::OutcomeKind;
 
 use crate::{Finding, Kind, Observations, Rule};
 
-/// How much of the time before a trial shows what the system was like then, s.
-const BEFORE_TRIAL_S: f64 = 5.0;
+/// How much of the time before a moment shows what the system was like then, s.
+const RECENT_S: f64 = 5.0;
 
 /// The fault behind a doubt, if there is one, and the doubt in words.
 pub(super) type Grounds = Option<(Option<usize>, String)>;
@@ -132,7 +132,7 @@ pub(super) fn overloaded_machine(Case { run, finding }: &Case) -> Grounds {
     let last = run.trials.last()?;
     // If the request had ample time on as busy a machine, that does not explain why it has none without load.
     let was_prompt = |name: &str| {
-        let before_s = last.began_s - BEFORE_TRIAL_S..last.began_s;
+        let before_s = last.began_s - RECENT_S..last.began_s;
         let prompt_ns = Some(run.scenario.load.timeout.as_nanos() as u64 / 10);
         let prompt = run.operations.due_between(before_s.start, before_s.end).iter().filter(|one| {
             run.scenario.operation_name(one.kind) == name
@@ -152,6 +152,10 @@ pub(super) fn overloaded_machine(Case { run, finding }: &Case) -> Grounds {
         Rule::Serves | Rule::NoOutage | Rule::Limit { implied: Some(_), .. } => true,
         _ => false,
     };
-    (has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
-        .then(|| (None, "this machine had no CPU time left".to_owned()))
+    // A request is slow by its latest answers, however quiet the machine was before those.
+    let is_slow = finding.unsteady.as_ref().is_some_and(|one| one.state == State::Slow);
+    let latest_s = last.ended_s - RECENT_S..last.ended_s;
+    ((has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
+        || (is_slow && was_overloaded(run.machine, &latest_s)))
+    .then(|| (None, "this machine had no CPU time left".to_owned()))
 }

@@ -75,7 +75,7 @@ impl Found {
             is_anomaly: matches!(found.rule, Rule::Check(_)),
             is_check: matches!(found.rule, Rule::Property(Source::Check, _)),
             has_cause: found.cause.is_some(),
-            needs_control: is_late && found.trial > Some(0),
+            needs_control: is_slowness || (is_late && found.trial > Some(0)),
             stays_in_doubt: found.doubt.as_ref().is_some_and(|doubt| doubt.reason == "own_polling"),
             text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
             trial: found.trial,
@@ -162,6 +162,9 @@ pub enum Blame {
 /// Compares a failure with its control; `None` if that could not be run.
 pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
     let unchecked = |why: &str| Blame::Unknown(format!("{}, but {why}", failure.text));
+    if failure.is_slowness && failure.trial == Some(0) {
+        return Blame::Age;
+    }
     let Some(control) = control else { return unchecked("no control without faults was run") };
     let is_same = |one: &&&Found| failure.has_signature(&one.signature);
     if let Some(same) = control.failures.iter().find(is_same) {

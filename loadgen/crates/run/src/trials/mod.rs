@@ -57,6 +57,12 @@ fn ended(state: State) -> Troubles {
     vec![Unsteady::new(state, "", "")]
 }
 
+/// The same troubles in a system that has never worked for long.
+fn not_ready(mut found: Troubles) -> Troubles {
+    found.iter_mut().filter(|one| one.state != State::Violated).for_each(|one| one.state = State::NotReady);
+    found
+}
+
 /// The rate at which the load goes on after its stages.
 fn final_rate(load: &Load) -> f64 {
     let mut rates = load.stages.iter().rev().flat_map(|stage| [stage.rate_to, stage.rate_from]);
@@ -158,13 +164,7 @@ impl Trials<'_> {
         let mut written = Fault::trials(&scenario.faults);
         let mut scanned = Duration::ZERO;
         sleep_until(self.start).await;
-        self.steady.wait(&mut endpoints, None, self.limit(course), stop).await.map_err(|mut found| {
-            found
-                .iter_mut()
-                .filter(|one| one.state != State::Violated)
-                .for_each(|one| one.state = State::NotReady);
-            found
-        })?;
+        self.steady.wait(&mut endpoints, None, self.limit(course), stop).await.map_err(not_ready)?;
         course.trials[0].ended_s = self.now_s();
         // The load need not reach a follower. If one hangs, the run ends, and its final reads tell.
         let mut health = Health::default();
@@ -207,7 +207,12 @@ impl Trials<'_> {
                 Some(faults) => (is_disturbed || faults.is_empty()).then_some(Confidence::Provisional),
             };
             if confidence.is_some() {
-                self.steady.wait(&mut endpoints, confidence, self.limit(course), stop).await?;
+                // A search that would inject its first fault at once is still at the start.
+                let is_start = course.trials.len() == 1
+                    && self.options.chooser().is_some()
+                    && next.iter().flatten().next().is_some_and(|first| first.at.is_zero());
+                let waited = self.steady.wait(&mut endpoints, confidence, self.limit(course), stop).await;
+                waited.map_err(|found| if is_start { not_ready(found) } else { found })?;
             }
             let Some(faults) = next else {
                 self.steady.drain(self.recovery(), stop).await;

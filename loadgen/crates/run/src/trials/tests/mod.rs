@@ -182,7 +182,7 @@ fn a_correct_application_never_fails_and_mostly_passes() {
 #[test]
 fn neither_a_busy_machine_nor_a_quota_nor_a_growing_table_is_blamed_on_a_fault() {
     for_seeds("disturbed", |mut script, scenario, rng| {
-        // Not before the first fault, when a failure is the system's.
+        // Usually after the first fault.
         let after = Some((12.0 * scenario.load.stages[0].rate_to) as u64 + 60 + rng.random_range(0..400));
         match rng.random_range(0..3) {
             0 => script.busy = script.start + rng.random_range(10.0..40.0)..f64::MAX,
