@@ -70,7 +70,8 @@ fn equal_versions_are_equal_in_simulated_runs_and_each_pair_has_another_seed() {
 
 #[test]
 fn two_pairs_are_run_and_are_too_few_to_decide() {
-    let root = folder(SCENARIO);
+    // A single second may have no sample of the CPU, or one of zero.
+    let root = folder(&SCENARIO.replace("1s", "3s"));
     let evaluation = |arguments: &[&str]| evaluation(root.path(), arguments);
     let finished = evaluation(&[
         "regress",
