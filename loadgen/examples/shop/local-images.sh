@@ -1,7 +1,7 @@
 #!/bin/sh
-# Makes stand-ins for the images python, postgres and redis from this machine's programs, so that no registry is needed.
+# Makes stand-ins for the images of this project from this machine's programs, so that no registry is needed.
 # Prints the variables that select them: sh local-images.sh > .env
-# On Debian: apt-get install python3-pip postgresql redis-server
+# On Debian: apt-get install python3-pip postgresql redis-server nats-server
 set -eu
 cd "$(dirname "$0")"
 umask 022
@@ -16,7 +16,7 @@ copy() {
 
 programs() {
     for program; do
-        path=$(PATH=/usr/bin:/bin:$PATH command -v "$program") || { echo "$program is not installed" >&2; exit 1; }
+        path=$(PATH=/usr/bin:/bin:$PATH:/usr/sbin command -v "$program") || { echo "$program is not installed" >&2; exit 1; }
         cp "$path" "$root/bin/"
     done
 }
@@ -34,7 +34,7 @@ make_python() {
     programs python3
     ln -s python3 "$root/bin/python"
     library=$(/usr/bin/python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')
-    copy "$library"
+    copy "$library" /lib/*/libgcc_s.so.1
     rm -rf "$root$library"/config-* "$root$library/EXTERNALLY-MANAGED"
     # The Dockerfile then finds its requirements installed, and needs no network.
     /usr/bin/python3 -m pip install --quiet --target "$root/packages" --requirement requirements.txt pip
@@ -90,7 +90,13 @@ END
         'ENTRYPOINT ["entrypoint"]' 'CMD ["redis-server"]'
 }
 
-for name in python postgres redis; do
+make_nats() {
+    programs nats-server
+    finish 'ENV PATH=/bin' 'EXPOSE 4222' 'ENTRYPOINT ["nats-server"]'
+}
+
+for name in python postgres redis nats; do
+    grep --quiet --ignore-case "${name}_IMAGE" compose.yaml || continue
     image=shop-local-$name:$version root=$scratch/$name
     if ! docker image inspect "$image" >/dev/null 2>&1; then
         mkdir -p "$root/bin" "$root/etc"
@@ -103,4 +109,4 @@ for name in python postgres redis; do
     echo "$(echo "$name" | tr '[:lower:]' '[:upper:]')_IMAGE=$image"
 done
 # A run removes the image that it builds. This one keeps the layers in the cache.
-docker build --quiet --build-arg "PYTHON_IMAGE=shop-local-python:$version" --tag shop-local-cache . >&2
+docker build --quiet --build-arg "PYTHON_IMAGE=shop-local-python:$version" --tag "shop-local-cache:$version" . >&2

@@ -1,24 +1,26 @@
-//! The example `shop`, on stand-ins for its images.
+//! The examples `shop` and `checkout`, on stand-ins for their images.
 
-use std::{fs, process::Command, sync::OnceLock};
+use std::{fs, process::Command, sync::Mutex};
 
 use serde_json::Value;
 
 use super::{Project, containers::can_cut_containers, examples::example, has, has_fuse};
 
 fn shop() -> Option<Project> {
-    static IMAGES: OnceLock<Vec<u8>> = OnceLock::new();
-    let programs = ["/usr/bin/pip3", "/usr/lib/postgresql", "redis-server", "docker-compose"];
-    if !has(&programs) || !can_cut_containers() || !has_fuse() {
+    with_images("shop", &["/usr/lib/postgresql", "redis-server"])
+}
+
+fn with_images(name: &str, servers: &[&str]) -> Option<Project> {
+    static BUILDING: Mutex<()> = Mutex::new(());
+    if !has(&[servers, &["/usr/bin/pip3", "docker-compose"]].concat()) || !can_cut_containers() || !has_fuse()
+    {
         return None;
     }
-    let project = example("shop");
-    let variables = IMAGES.get_or_init(|| {
-        let built = Command::new("sh").arg(project.path().join("local-images.sh")).output().unwrap();
-        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-        built.stdout
-    });
-    fs::write(project.path().join(".env"), variables).unwrap();
+    let project = example(name);
+    let _alone = BUILDING.lock();
+    let built = Command::new("sh").arg(project.path().join("local-images.sh")).output().unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    fs::write(project.path().join(".env"), built.stdout).unwrap();
     fs::write(project.path().join("compose.override.yaml"), "networks: { default: { internal: true } }")
         .unwrap();
     Some(project)
@@ -130,5 +132,22 @@ fn checks_in_a_service_find_the_dead_consumer() {
         ["# ❌ `db` was killed, and check", "`worker` has gone silent", " s  worker ", "| db | add | "]
     {
         assert!(report.contains(text), "no {text:?} in {report}");
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_hunt_finds_the_bugs_at_a_grpc_reply_and_at_an_acknowledgement() {
+    let _alone = crate::ENGINE.blocking_write();
+    let Some(project) = with_images("checkout", &["/usr/sbin/nats-server"]) else { return };
+    project.run(&[]).exits(0);
+    for (bug, check, call) in [
+        ("retry-with-new-key", "no-order-is-charged-twice", "gRPC checkout.Bank/Charge"),
+        ("trust-the-broker", "no-order-is-rewarded-twice", "ACK ORDERS"),
+    ] {
+        let bug = format!("--set=vars.bug={bug}");
+        let (code, printed) = project.output(&["hunt", "scenario.toml", "--time-limit=3m", &bug]);
+        let smallest = printed.split_once("\nsmallest").map_or("", |(_, rest)| rest);
+        assert!(code == 1 && printed.contains(check) && smallest.contains(call), "{printed}");
     }
 }

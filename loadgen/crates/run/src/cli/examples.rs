@@ -26,7 +26,7 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 16] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 17] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
     "openapi": "scenario.toml" "flows.toml" "openapi.yaml" "service.py";
@@ -39,6 +39,8 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 16] = examples! {
         "tests/eventually_agree.py";
     "shop": "scenario.toml" "compose.yaml" "Dockerfile" ".dockerignore" "requirements.txt" "schema.sql" "app.py" "worker.py"
         "payments.py" "server.py" "backends.py" "bugs.py" "local-images.sh";
+    "checkout": "scenario.toml" "compose.yaml" "Dockerfile" "requirements.txt" "api.py" "bank.py" "rewards.py" "common.py"
+        "query.py" "local-images.sh";
     "job-queues": "scenario.toml" "compose.yaml" "Dockerfile" "requirements.txt" "main.py" "ledger.py" "with_arq.py"
         "with_dramatiq.py" "with_procrastinate.py" "with_rq.py" "with_saq.py";
     "last-write-wins": "scenario.toml" "store.py";

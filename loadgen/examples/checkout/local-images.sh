@@ -1,0 +1,1 @@
+../shop/local-images.sh
