@@ -136,6 +136,9 @@ fn a_right_answer_to_one_copy_does_not_hide_a_wrong_answer_to_the_other() {
 fn try_lists_the_calls_of_a_request_and_large_bodies_pass_unchanged() {
     let Some(project) = project() else { return };
     let (code, printed) = project.output(&["try", "--set=vars.size=100000000"]);
-    assert!(code == 0 && printed.contains(&format!("calls for PUT /orders/*:\n  {CALL}\n")), "{printed}");
+    assert!(
+        code == 0 && printed.contains(&format!("calls for order (PUT /orders/*):\n  {CALL}\n")),
+        "{printed}"
+    );
     assert_eq!((lines(&project, "charges").len(), failures(&project).len()), (1, 0));
 }

@@ -5,7 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use evaluation_analysis::failover::Failover;
 use evaluation_run::RunDirectory;
 use loadgen_calls::{Access, Phase, control::Action};
-use loadgen_record::{EventKind, calls::CallRecord, quantity::counted};
+use loadgen_record::{
+    EventKind,
+    calls::{CallCount, CallRecord},
+    quantity::counted,
+};
 use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability, ProcessState};
 
 use super::{
@@ -22,8 +26,28 @@ const RESUMED: usize = 4;
 /// A longer pause between two calls is pointed out, s.
 const PAUSE_S: f64 = 0.5;
 
-/// `None` if no call near the fault was recorded.
-pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>> {
+/// A service logs a line this soon after the call that it is about, s.
+const LOGGED_WITHIN_S: f64 = 0.1;
+
+/// `None` if no call near the fault was recorded. `mentions` says which services have logged the counter-example, and when.
+pub(super) fn steps(run: &RunDirectory, injected: &Failover, mentions: &[(&str, f64)]) -> Option<Vec<Step>> {
+    let mut steps = story(run, injected, mentions)?;
+    // A message without a reply is one arrow, from its sender.
+    for step in steps.iter_mut().filter(|step| step.port.is_some()) {
+        let is_own = |kind: &&CallCount| {
+            (&kind.caller, &kind.callee) == (&step.from, &step.to) && step.text.contains(&kind.name)
+        };
+        let kind = run.calls.counts.iter().filter(is_own).max_by_key(|kind| kind.name.len());
+        let Some(only) = kind.and_then(|kind| kind.only) else { continue };
+        step.text = step.text.replace(" → ok", "");
+        if only == Phase::Reply {
+            std::mem::swap(&mut step.from, &mut step.to);
+        }
+    }
+    Some(steps)
+}
+
+fn story(run: &RunDirectory, injected: &Failover, mentions: &[(&str, f64)]) -> Option<Vec<Step>> {
     let (calls, fault) = (&run.calls.near_faults, run.scenario.faults.get(injected.index)?);
     let target = run.service_name(*injected.nodes.first()?);
     let hit = calls.iter().position(|call| call.fault == Some(injected.index));
@@ -41,7 +65,8 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
     let on_member =
         Step { from: target.clone(), to: target.clone(), text: on_member, shape: Shape::Fault, port: None };
     if let Some((call, point)) = hit.map(|place| &calls[place]).zip(fault.kind.crash_point().call()) {
-        let is_reply = point.phase == Phase::Reply;
+        let is_one_way = run.calls.counts.iter().any(|kind| kind.name == call.name && kind.only.is_some());
+        let is_reply = point.phase == Phase::Reply && !is_one_way;
         let arrives = matches!(fault.kind.process_state(), ProcessState::Stopped | ProcessState::Paused);
         match (arrives, is_reply) {
             (true, _) => steps.push(between(call, label(call), Shape::Call)),
@@ -77,7 +102,15 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
     let until_s = held.map_or(f64::INFINITY, |(_, heal)| heal.invoked_s);
     let (during, after): (Vec<_>, Vec<_>) = later.partition(|call| call.at_s < until_s);
     steps.extend(during.first().and_then(|first| pause(injected.asked_s, first)));
-    steps.extend(aftermath(&during, hit.map(|place| &calls[place])));
+    // Calls are recorded without their values, so the logs have to tell which are about the counter-example.
+    let mentioned = mentions.iter().filter_map(|(service, at_s)| {
+        let is_end = |call: &CallRecord| call.caller == *service || call.callee == *service;
+        let last = during
+            .iter()
+            .rposition(|call| call.at_s <= *at_s && is_end(call) && call.access > Access::Session)?;
+        (at_s - during[last].ended_s.unwrap_or(*at_s) < LOGGED_WITHIN_S).then_some(last)
+    });
+    steps.extend(aftermath(&during, hit.map(|place| &calls[place]), &Vec::from_iter(mentioned)));
     if let Some((call, _)) = held {
         steps.push(between(call, format!("the held message arrives: {}", label(call)), Shape::Fault));
         let resumed = after.into_iter().filter(|next| next.port == call.port || during.is_empty());
@@ -90,15 +123,17 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
         .then_some(steps)
 }
 
-/// The rows after a fault: the next calls, and those later ones that have failed or repeat the one that was hit.
-fn aftermath(later: &[&CallRecord], hit: Option<&CallRecord>) -> Vec<Step> {
+/// The rows after a fault: the next calls, and those later ones that have failed, repeat the one that was hit, or have
+/// one of the `mentioned` places.
+fn aftermath(later: &[&CallRecord], hit: Option<&CallRecord>, mentioned: &[usize]) -> Vec<Step> {
     let is_repeat =
         |call: &CallRecord| hit.is_some_and(|hit| (&hit.callee, &hit.name) == (&call.callee, &call.name));
     let mut shown = BTreeSet::new();
     // Of equal ones, the first tells the story.
     let telling = (0..later.len()).filter(|place| {
         let call = later[*place];
-        (call.has_failed() || is_repeat(call)) && shown.insert((&call.callee, label(call)))
+        mentioned.contains(place)
+            || ((call.has_failed() || is_repeat(call)) && shown.insert((&call.callee, label(call))))
     });
     let telling = Vec::from_iter(telling.take(AFTER / 2));
     let next = later
@@ -145,8 +180,9 @@ pub(super) fn usual_sequel(run: &RunDirectory, injected: &Failover) -> Option<St
         .iter()
         .any(|event| event.fault.is_some() && (from_s - PAUSE_S..to_s).contains(&event.completed_s));
     let names = Vec::from_iter(next.iter().map(|call| &*call.name)).join("`, `");
-    (is_sequential && is_calm)
-        .then(|| format!("The time before, `{}` went on after `{}` with `{names}`.", hit.caller, hit.name))
+    (is_sequential && is_calm).then(|| {
+        format!("Without a fault, `{}` had gone on after `{}` with `{names}`.", hit.caller, hit.name)
+    })
 }
 
 /// Tells concurrent requests and reconnections apart, where a service has used several connections to another.
@@ -207,8 +243,18 @@ mod tests {
         };
         let mut later = Vec::from_iter((0..20).map(|number| call(format!("SELECT t{number}"), "ok")));
         later.extend([call("POST /orders".into(), "500"), call("COMMIT".into(), "ok")]);
-        let steps = aftermath(&Vec::from_iter(&later), Some(&call("COMMIT".into(), "ok")));
+        let steps = aftermath(&Vec::from_iter(&later), Some(&call("COMMIT".into(), "ok")), &[14]);
         let texts = Vec::from_iter(steps.iter().map(|step| &*step.text));
-        assert_eq!(texts[9..], ["SELECT t9 → ok", "10 other calls", "POST /orders → 500", "COMMIT → ok"]);
+        assert_eq!(
+            texts[8..],
+            [
+                "SELECT t8 → ok",
+                "5 other calls",
+                "SELECT t14 → ok",
+                "5 other calls",
+                "POST /orders → 500",
+                "COMMIT → ok"
+            ]
+        );
     }
 }

@@ -27,7 +27,8 @@ use crate::setup::Setup;
 /// How many values of a counter-example are looked for in the logs.
 const MAX_VALUES: usize = 3;
 /// How many lines of all logs are quoted, and how many characters of each.
-const MAX_QUOTED: (usize, usize) = (50, 300);
+const MAX_LINES: usize = 50;
+const MAX_WIDTH: usize = 300;
 /// A line about a failure may be logged this much later, s.
 const DELAY_S: f64 = 0.3;
 
@@ -66,7 +67,11 @@ impl Cause {
         let logs = unusual::search(folder, run, &(fault_s..until_s + DELAY_S), &values(finding), &hit);
         // Of many faults, none is known to be the cause.
         let shown = faults.last().filter(|_| faults.len() <= 2);
-        let mut steps = shown.and_then(|fault| calls::steps(run, fault));
+        let counter_example = values(finding);
+        let lines = logs.iter().flat_map(|log| log.lines.iter().map(move |(line, _)| (&log.service, line)));
+        let lines = lines.filter(|(_, line)| counter_example.iter().any(|value| line.text.contains(value)));
+        let mentions = Vec::from_iter(lines.map(|(service, line)| (&**service, line.at_s)));
+        let mut steps = shown.and_then(|fault| calls::steps(run, fault, &mentions));
         steps.iter_mut().flatten().for_each(|step| step.text = short_line(&setup.redact(&step.text), 100));
         let mut remarks = Vec::from_iter(shown.and_then(|fault| calls::usual_sequel(run, fault)));
         // Other findings end a run before the services have had their time to recover.
@@ -116,15 +121,15 @@ fn quote(logs: &[Unusual], setup: &Setup) -> Vec<String> {
             .flat_map(|log| log.lines.iter().enumerate().map(|(place, line)| (place, &log.service, line))),
     );
     lines.sort_by_key(|(place, ..)| *place);
-    lines.truncate(MAX_QUOTED.0);
+    lines.truncate(MAX_LINES);
     lines.sort_by(|(.., (a, _)), (.., (b, _))| a.at_s.total_cmp(&b.at_s));
-    let width = lines.iter().map(|(_, service, _)| service.len()).max().unwrap_or(0).min(MAX_QUOTED.1);
+    let width = lines.iter().map(|(_, service, _)| service.len()).max().unwrap_or(0).min(MAX_WIDTH);
     let shown = lines.into_iter().map(|(_, service, (line, count))| {
         let times = if *count > 1 { format!(" ({count} times)") } else { String::new() };
         format!(
             "{:7.3} s  {service:width$}  {}{times}",
             line.at_s,
-            short_line(&setup.redact(&line.text), MAX_QUOTED.1)
+            short_line(&setup.redact(&line.text), MAX_WIDTH)
         )
     });
     shown.collect()

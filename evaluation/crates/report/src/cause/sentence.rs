@@ -108,7 +108,7 @@ pub(super) fn on_member(run: &RunDirectory, fault: &Fault, injected: &Failover) 
 
 /// What a fault does to a message; `None` if it acts on a member.
 pub(super) fn on_message(fault: &Fault) -> Option<String> {
-    let BreakCall { action, count } = fault.kind.downcast()?;
+    let BreakCall { action, count, .. } = fault.kind.downcast()?;
     let length =
         fault.heal.map(|heal| format!(" for {}", time(heal.as_secs_f64() * 1e3))).unwrap_or_default();
     let what = match action {

@@ -8,28 +8,38 @@ use loadgen_record::calls::CallCount;
 use loadgen_scenario::fault::CLIENTS;
 
 /// A silence counts if this many calls or lines were to be expected in it, and it has lasted this long, s.
-const MIN_SILENCE: (f64, f64) = (6.0, 1.0);
+const MIN_EXPECTED: f64 = 6.0;
+const MIN_SILENCE_S: f64 = 1.0;
 /// How many calls of a service are named.
 const MAX_NAMED: usize = 4;
 
 /// How often something has happened, and when it last did, s.
 #[derive(Clone, Copy, Default)]
-struct Activity(u64, f64);
+struct Activity {
+    count: u64,
+    last_s: f64,
+}
 
 impl Activity {
     fn add(&mut self, kind: &CallCount) {
-        *self = Self(self.0 + kind.count.saturating_sub(kind.during_faults), self.1.max(kind.last_s));
+        self.count += kind.count.saturating_sub(kind.during_faults);
+        self.last_s = self.last_s.max(kind.last_s);
     }
 
-    fn has_stopped(self, fault_s: f64, until_s: f64) -> bool {
-        let (silent_s, per_second) = (until_s - self.1, self.0 as f64 / self.1.max(fault_s));
-        self.0 > 1 && silent_s >= MIN_SILENCE.1 && silent_s * per_second >= MIN_SILENCE.0
+    fn has_stopped(self, run: &RunDirectory, fault_s: f64, until_s: f64) -> bool {
+        // Work comes with requests, so the time in which Veil has paused the load does not count.
+        let work = |from_s: f64, to_s: f64| match run.rows() {
+            rows if rows.last().is_none() => to_s - from_s,
+            rows => rows.due_between(from_s, to_s).iter().count() as f64,
+        };
+        let expected = self.count as f64 * work(self.last_s, until_s.max(self.last_s))
+            / work(0.0, self.last_s.max(fault_s)).max(1.0);
+        self.count > 1 && until_s - self.last_s >= MIN_SILENCE_S && expected >= MIN_EXPECTED
     }
 }
 
 /// A sentence for each such service, after a fault at `fault_s`.
 pub(super) fn remarks(run: &RunDirectory, logs: &[Unusual], fault_s: f64) -> Vec<String> {
-    // The load pauses while a check waits. Silence is normal then, unless a service has work of its own.
     let loaded_s = run.rows().last().map_or(run.end_s(), |last| last.due_s());
     let (mut made, mut received) =
         (BTreeMap::<&str, Vec<&CallCount>>::new(), BTreeMap::<&str, Activity>::new());
@@ -38,7 +48,7 @@ pub(super) fn remarks(run: &RunDirectory, logs: &[Unusual], fault_s: f64) -> Vec
         received.entry(&kind.callee).or_default().add(kind);
     }
     let by_calls = made.iter().filter(|(caller, _)| **caller != CLIENTS).filter_map(|(caller, kinds)| {
-        let asked_s = received.get(caller).map(|calls| calls.1);
+        let asked_s = received.get(caller).map(|calls| calls.last_s);
         let (mut all, mut by_name) = (Activity::default(), BTreeMap::<&str, Activity>::new());
         for kind in kinds {
             all.add(kind);
@@ -46,27 +56,25 @@ pub(super) fn remarks(run: &RunDirectory, logs: &[Unusual], fault_s: f64) -> Vec
                 by_name.entry(&kind.name).or_default().add(kind);
             }
         }
-        let is_idle_under_load = all.1 + MIN_SILENCE.1 / 2.0 < loaded_s;
-        if all
-            .has_stopped(fault_s, asked_s.unwrap_or(if is_idle_under_load { run.end_s() } else { loaded_s }))
-        {
-            let CallCount { callee, name, last_s, .. } = kinds.iter().find(|kind| kind.last_s == all.1)?;
+        if all.has_stopped(run, fault_s, asked_s.unwrap_or(run.end_s())) {
+            let CallCount { callee, name, last_s, .. } =
+                kinds.iter().find(|kind| kind.last_s == all.last_s)?;
             return Some(format!(
                 "`{caller}` has gone silent. Its last call was `{name}` to `{callee}`, at {last_s:.1} s."
             ));
         }
-        by_name.retain(|_, calls| calls.has_stopped(fault_s, asked_s.unwrap_or(loaded_s).min(loaded_s)));
+        by_name.retain(|_, calls| calls.has_stopped(run, fault_s, asked_s.unwrap_or(loaded_s).min(loaded_s)));
         let names = Vec::from_iter(by_name.into_keys().take(MAX_NAMED)).join("`, `");
         (!names.is_empty()).then(|| format!("`{caller}` no longer calls `{names}`."))
     });
     let unobserved =
         logs.iter().filter(|log| !made.contains_key(&*log.service) && !received.contains_key(&*log.service));
     let by_logs = unobserved.filter_map(|Unusual { service, earlier, last, .. }| match (*last)? {
-        (at_s, _) if Activity(*earlier, at_s).has_stopped(fault_s, loaded_s) => {
+        (at_s, _) if (Activity { count: *earlier, last_s: at_s }).has_stopped(run, fault_s, loaded_s) => {
             Some(format!("`{service}` has gone silent: its log ends at {at_s:.1} s."))
         }
         (at_s, severity)
-            if at_s >= fault_s && severity > Severity::Routine && loaded_s - at_s >= MIN_SILENCE.1 =>
+            if at_s >= fault_s && severity > Severity::Routine && loaded_s - at_s >= MIN_SILENCE_S =>
         {
             Some(format!("The log of `{service}` has been silent since its error at {at_s:.1} s."))
         }

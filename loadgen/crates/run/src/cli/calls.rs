@@ -1,6 +1,6 @@
 //! The list of calls that `try` prints. No I/O.
 
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::{collections::BTreeSet, fmt::Write as _, ops::Range};
 
 use loadgen_calls::name::UNNAMED;
 use loadgen_record::calls::CallRecord;
@@ -13,8 +13,8 @@ const WITHOUT_TLS: &str = "To turn it off, start the server with:\n  MySQL: --tl
                            Clients that insist on it need ssl-mode=DISABLED or sslmode=disable. Others need a URL such as http:// or amqp://";
 
 /// The calls that each request has caused, and the others. Requests were sent one at a time, so a call belongs to the one
-/// that its caller was serving.
-pub(super) fn list(calls: &[CallRecord]) -> String {
+/// that its caller was serving. `sent` has the scenario's names of requests, and when each was under way, s.
+pub(super) fn list(calls: &[CallRecord], sent: &[(&str, Range<f64>)]) -> String {
     let (requests, mut others): (Vec<_>, Vec<_>) = calls.iter().partition(|call| call.caller == CLIENTS);
     if others.is_empty() {
         return "no calls between members were seen\n".to_owned();
@@ -23,8 +23,11 @@ pub(super) fn list(calls: &[CallRecord]) -> String {
     for request in requests {
         let mut lines = Vec::new();
         take_nested(request, 1, &mut others, &mut lines);
-        if !lines.is_empty() && shown.insert((&request.name, lines.clone())) {
-            part(&mut text, &format!("calls for {}", request.name), &lines);
+        let own = sent.iter().find(|(_, span)| span.contains(&request.at_s));
+        let title =
+            own.map_or_else(|| request.name.clone(), |(name, _)| format!("{name} ({})", request.name));
+        if !lines.is_empty() && shown.insert((title.clone(), lines.clone())) {
+            part(&mut text, &format!("calls for {title}"), &lines);
         }
     }
     let mut seen = BTreeSet::new();

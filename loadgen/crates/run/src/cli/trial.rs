@@ -1,6 +1,8 @@
 //! `try`: starts the nodes of a custom system, performs each operation once, and says what is wrong.
 
 use std::{
+    cell::RefCell,
+    ops::Range,
     path::PathBuf,
     process::ExitCode,
     time::{Duration, SystemTime},
@@ -103,6 +105,21 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
+/// When each request was under way, in seconds since the start.
+struct Sent {
+    start: Instant,
+    requests: RefCell<Vec<(&'static str, Range<f64>)>>,
+}
+
+impl Sent {
+    async fn note(&self, name: &'static str, request: impl Future<Output = Answered>) -> Answered {
+        let from_s = self.start.elapsed().as_secs_f64();
+        let answered = request.await;
+        self.requests.borrow_mut().push((name, from_s..self.start.elapsed().as_secs_f64()));
+        answered
+    }
+}
+
 async fn perform(
     options: &RunOptions,
     custom: &Custom,
@@ -113,6 +130,7 @@ async fn perform(
     let system = CustomSystem::start(options, &options.out).await?;
     let cluster = system.nodes().cluster.clone().context("no node was started")?;
     let (start, started) = (Instant::now(), SystemTime::now());
+    let sent = Sent { start, requests: RefCell::default() };
     let performed = async {
         for member in cluster.members() {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
@@ -124,7 +142,7 @@ async fn perform(
         }
         let node = system.asked().first().copied().unwrap_or_default();
         if let Some(named) = &custom.client.named {
-            return try_named(&system, custom, node, named).await;
+            return try_named(&system, custom, node, named, &sent).await;
         }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
@@ -144,7 +162,7 @@ async fn perform(
                 has_skipped = true;
                 continue;
             }
-            let mut answered = system.ask(node, &op).await;
+            let mut answered = sent.note(f, system.ask(node, &op)).await;
             // A message may take a moment to become visible.
             let deadline = Instant::now() + DELIVERY_TIMEOUT;
             let awaits_message = op.f == "dequeue" && value != Some(Value::Null) && !has_skipped;
@@ -192,7 +210,7 @@ async fn perform(
         Some(calls) => {
             let (performed, observed) = calls.during(performed).await;
             observed.and(calls.during(sleep(BACKGROUND)).await.1)?;
-            console::print(&redaction.text(&super::calls::list(&calls.records())))?;
+            console::print(&redaction.text(&super::calls::list(&calls.records(), &sent.requests.borrow())))?;
             performed
         }
         None => performed.await,
@@ -225,6 +243,7 @@ async fn try_named(
     custom: &Custom,
     node: usize,
     named: &NamedRequests,
+    sent: &Sent,
 ) -> anyhow::Result<()> {
     let client = &system.client;
     let check = |op: &Op, answered: Answered| {
@@ -241,7 +260,7 @@ async fn try_named(
     {
         let mut op = Op { f, key: Some(0), value: json!(0) };
         let Some(flow) = custom.client.flow(f) else {
-            check(&op, system.ask(node, &op).await)?;
+            check(&op, sent.note(f, system.ask(node, &op)).await)?;
             continue;
         };
         op.value = number.into();
@@ -260,7 +279,7 @@ async fn try_named(
                 ))?,
             }
             let deadline = Instant::now() + custom.client.timeouts.setup;
-            match run.send(Turn::default(), deadline, || Some(began)).await {
+            match sent.note(op.f, run.send(Turn::default(), deadline, || Some(began))).await {
                 answered if run.has_failed() || system.failure().is_some() => check(&op, answered)?,
                 answered => show((node, &answered)),
             }
