@@ -1,7 +1,9 @@
 """A service with a queue of jobs. With a defect, a part of it no longer works after a restart, or never does."""
 
 import itertools
+import os
 import sys
+import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -32,4 +34,6 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
 
 
+if is_restart and defect == "exit":
+    threading.Timer(3, os._exit, [1]).start()
 ThreadingHTTPServer((host, int(port)), Handler).serve_forever()

@@ -65,6 +65,25 @@ fn a_health_check_hides_no_request_that_stops_working_or_never_works() {
 }
 
 #[test]
+fn a_node_that_has_exited_for_good_ends_the_trials_and_hides_no_invariant() {
+    let Some(project) = project() else { return };
+    let down = "--set=check.up={ when = 'always', every = '1h', command = ['python3', '-Sc', \
+        'import socket, sys; print(\"down\" * socket.socket().connect_ex((sys.argv[1], int(sys.argv[2]))))', \
+        '{{ nodes[0].host }}', '{{ nodes[0].port.client }}'] }";
+    let patient = "--set=client.timeouts.convergence=1h";
+    let options = [
+        "--set=vars.defect=exit",
+        "--no-faults",
+        "--fault=restart:n1@0s,after=steady",
+        "--duration=20s",
+        down,
+        patient,
+    ];
+    let run = project.run(&options);
+    assert_eq!(states(run.exits(1).has_property("up", "fail")), ["steady", "interrupted"]);
+}
+
+#[test]
 fn a_check_is_run_although_a_request_fails() {
     let Some(project) = project() else { return };
     let run = project.run(&["--set=vars.defect=order,worker", IMPATIENT]);

@@ -22,7 +22,7 @@ use tokio::{
 use crate::{
     RunOptions,
     calls::Calls,
-    injection::{Injected, Injector, Progress, Targets, duplicates::Generators, evidence::Recorder},
+    injection::{Injected, Injector, Progress, Targets, evidence::Recorder, duplicates::Generators},
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
@@ -132,10 +132,21 @@ pub(crate) async fn load(
                 rules,
                 supervisor,
                 has_deadlines,
-                period: 0.into(),
+                period: Default::default(),
             };
             let course = Box::pin(
-                Trials { options, folder, cluster, injector, evidence, steady, start, set_up }.run(),
+                Trials {
+                    options,
+                    folder,
+                    cluster,
+                    injector,
+                    evidence,
+                    steady,
+                    start,
+                    set_up,
+                    is_injecting: false.into(),
+                }
+                .run(),
             )
             .await;
             ending.send_replace(true);

@@ -20,11 +20,23 @@ pub use self::{
 /// A request that is still undecided after this many times the answers that clear a flawless one stays so.
 const MAX_EFFORT: u64 = 10;
 
+/// An error that takes less than this share of the timeout is an answer.
+const ANSWERED: f64 = 0.9;
+
 /// Whether a fault may cure what an earlier one has broken, by replacing a process or its connections.
 pub fn may_cure(Fault { kind, .. }: &Fault) -> bool {
     kind.ends_process()
         || kind.process_state() == ProcessState::Unstable
         || kind.downcast::<DropConnections>().is_some()
+}
+
+/// A request that was refused for as long as the load went on, and worked under the same load after a pause.
+pub fn cured_by_pause(refused: Unsteady) -> Unsteady {
+    let detail = format!(
+        "{}; it only worked again after the load had paused, so retries may keep up an overload",
+        refused.detail
+    );
+    Unsteady { detail, ..refused }
 }
 
 /// The answers of one period, from all generators.
@@ -192,6 +204,14 @@ impl<'a> Endpoints<'a> {
                 .then_some(has_progress)
         });
         open.any(|has_progress| has_progress)
+    }
+
+    /// Whether requests that have worked are `found` to fail, and all with an answer, so that no queue explains it.
+    pub fn is_refused(&self, period: Period, found: &[Unsteady]) -> bool {
+        let timeout_s = self.scenario.load.timeout.as_secs_f64();
+        self.is_demanding()
+            && found.iter().any(|one| matches!(one.state, State::Failing | State::Unanswered))
+            && period.iter().all(|(_, answers)| answers.error_latency_s < ANSWERED * timeout_s)
     }
 
     /// The requests that show no sign of being worse in a period, however few their answers.

@@ -112,8 +112,13 @@ async fn read_back(
     drop(step);
     // Only another execution tells a test command that hangs from one that did not get its turn.
     let concludes = state == State::Steady || (state == State::Unknown && ended.scenario.runs_commands());
-    if let Some(rules) = system.rules().filter(|_| concludes) {
-        rules.conclude(!ended.events.is_empty(), stop).await;
+    match system.rules() {
+        Some(rules) if concludes => rules.conclude(!ended.events.is_empty(), stop).await,
+        // A crash or a violation has ended the trials at once, and must not hide another violation.
+        Some(rules) if matches!(state, State::Interrupted | State::Violated) => {
+            rules.check_invariants(stop).await;
+        }
+        _ => {}
     }
     supervisor.settle(stop.clone()).await;
     FinalState { ids, readback, stages }

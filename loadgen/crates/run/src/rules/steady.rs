@@ -72,6 +72,12 @@ impl Rules {
         !join_all(self.checks.iter().map(|check| check.holds(&self.runner, stop))).await.contains(&false)
     }
 
+    /// Executes each check that must always hold once, unless the user has ended the run.
+    pub(crate) async fn check_invariants(&self, stop: &Signal) {
+        let due = self.checks.iter().filter(|check| check.key().2 == Modality::Always && !*stop.borrow());
+        join_all(due.map(|check| check.attempt(&self.runner, stop))).await;
+    }
+
     /// Waits until every check holds, and returns those that do not. `pause_load` is called for one that may be waiting for work in
     /// progress. Unless requests work, a check that has no result is not tried again.
     pub(crate) async fn until_checks_hold(

@@ -6,7 +6,7 @@ mod steady;
 #[cfg(test)]
 mod tests;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{cell::Cell, path::Path, sync::Arc, time::Duration};
 
 use loadgen_cluster::Cluster;
 use loadgen_judge::{
@@ -100,6 +100,7 @@ pub(crate) struct Trials<'a> {
     pub(crate) start: Instant,
     /// How long the system took to serve after its nodes were ready.
     pub(crate) set_up: Duration,
+    pub(crate) is_injecting: Cell<bool>,
 }
 
 /// What the trials of a run have done.
@@ -173,10 +174,19 @@ impl Trials<'_> {
         let shows_health = self.options.chooser().is_some()
             && scenario.cluster.names_leader()
             && is_healthy(BASELINE / 2).await;
+        let mut has_just_recovered = false;
         loop {
             let since = Instant::now();
-            self.steady.watch_anew();
+            // The answers since the system worked again count too.
+            if !std::mem::take(&mut has_just_recovered) {
+                self.steady.watch_anew();
+            }
+            let cure_due = since + BEFORE_CURE.saturating_sub(self.steady.loaded());
             self.scan(course, &mut scanned).await?;
+            if self.options.chooser().is_some() && scenario.observes_calls() {
+                // The search then knows the calls that need no fault.
+                self.steady.gather(since + BASELINE, |period| endpoints.wanted_for_baseline(period)).await;
+            }
             let next = match self.options.chooser() {
                 Some(_) if shows_health && !is_healthy(self.limit(course) / 4).await => None,
                 Some(_) => self.choose(course).await,
@@ -194,9 +204,7 @@ impl Trials<'_> {
             }
             self.steady.gather(since + BASELINE, |period| endpoints.wanted_for_baseline(period)).await;
             if course.trials.len() > 1 && next.iter().flatten().any(may_cure) {
-                self.steady
-                    .gather(since + BEFORE_CURE, |period| endpoints.wanted(period, Confidence::Likely))
-                    .await;
+                self.steady.gather(cure_due, |period| endpoints.wanted(period, Confidence::Likely)).await;
             }
             // The last trial may have a late effect, and a long wait may hide a failure that needs no fault.
             let is_disturbed = endpoints.learn(&self.steady.observed().answers);
@@ -220,6 +228,7 @@ impl Trials<'_> {
             };
             if !faults.is_empty() {
                 self.trial(faults, course, &mut endpoints, stop).await?;
+                has_just_recovered = true;
             }
         }
     }
@@ -232,6 +241,7 @@ impl Trials<'_> {
         stop: &watch::Receiver<bool>,
     ) -> Result<(), Troubles> {
         endpoints.begin_trial();
+        self.steady.watch_anew();
         let index = course.trials.len();
         let first_fault = course.trials[index - 1].fault_numbers().end;
         if self.options.chooser().is_some() {
@@ -249,7 +259,9 @@ impl Trials<'_> {
             sleep(absence? * 3 / 4).await;
             Some(self.steady.rules?.checks_hold(stop).await)
         };
+        self.is_injecting.set(true);
         let (injected, checks_held) = tokio::join!(self.inject(first_fault, &faults, stop), sample);
+        self.is_injecting.set(false);
         let (healed_s, slowest_s) = (self.now_s(), self.steady.observed().slowest_s);
         // A slow shutdown leaves little of the absence.
         let half_s = absence.unwrap_or_default().as_secs_f64() / 2.0;
@@ -365,11 +377,10 @@ impl Trials<'_> {
     /// What ends the trials at once.
     fn breakage(&self) -> Option<State> {
         let is_violated = self.steady.rules.is_some_and(|rules| rules.is_violated(|one| self.counts(one)));
-        is_violated.then_some(State::Violated).or(self
-            .steady
-            .supervisor
-            .has_failures()
-            .then_some(State::Interrupted))
+        // A node without a supervisor stays down. During an injection, its exit may be the fault's doing.
+        let has_crash = self.steady.supervisor.has_failures()
+            || (!self.is_injecting.get() && self.cluster.crash().is_some());
+        is_violated.then_some(State::Violated).or(has_crash.then_some(State::Interrupted))
     }
 
     fn counts(&self, violated: &Property) -> bool {

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, time::Duration};
 
-use loadgen_judge::steady::{Answers, Confidence, Endpoint, Endpoints};
+use loadgen_judge::steady::{Answers, Confidence, Endpoint, Endpoints, cured_by_pause};
 use loadgen_record::trials::State;
 use loadgen_scenario::{Arrival, Load, OperationId};
 use loadgen_workload::generator::{
@@ -40,19 +40,52 @@ pub(crate) struct Steady<'a> {
     pub(crate) supervisor: &'a Supervisor,
     /// Whether flows must end within some time of the last heal.
     pub(crate) has_deadlines: bool,
-    /// The number of the period in which the generators count.
-    pub(crate) period: Cell<u64>,
+    pub(crate) period: Cell<Period>,
+}
+
+/// A time for which the generators count the answers.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Period {
+    number: u64,
+    /// For how long the load has run in it until `running_since`.
+    loaded: Duration,
+    /// `None` while the load is paused.
+    running_since: Option<Instant>,
+}
+
+impl Period {
+    fn loaded(self) -> Duration {
+        self.loaded + self.running_since.map(|since| since.elapsed()).unwrap_or_default()
+    }
 }
 
 impl Steady<'_> {
     /// Forgets the answers so far.
     pub(super) fn watch_anew(&self) {
-        self.period.update(|period| period + 1);
-        self.tell(Control::Watch(self.period.get()));
+        let Period { number, running_since, .. } = self.period.get();
+        let is_paused = number > 0 && running_since.is_none();
+        self.period.set(Period {
+            number: number + 1,
+            loaded: Duration::ZERO,
+            running_since: (!is_paused).then(Instant::now),
+        });
+        self.tell(Control::Watch(number + 1));
+    }
+
+    /// Forgets the answers so far, unless all were successes.
+    fn watch_on(&self) {
+        if self.observed().answers.iter().any(|(_, one)| one.failed + one.overdue > 0) {
+            self.watch_anew();
+        }
+    }
+
+    /// For how long the load has run in the present period.
+    pub(super) fn loaded(&self) -> Duration {
+        self.period.get().loaded()
     }
 
     pub(super) fn observed(&self) -> Observed {
-        self.tally.observed(self.period.get())
+        self.tally.observed(self.period.get().number)
     }
 
     fn tell(&self, control: Control) {
@@ -62,6 +95,11 @@ impl Steady<'_> {
 
     fn pause_load(&self, is_paused: bool) {
         self.tell(Control::Pause(is_paused));
+        self.period.update(|period| Period {
+            loaded: period.loaded(),
+            running_since: (!is_paused).then(Instant::now),
+            ..period
+        });
         if let Some(rules) = self.rules {
             rules.pause_commands(is_paused);
         }
@@ -93,6 +131,7 @@ impl Steady<'_> {
             self.tell(Control::Ask(Vec::new()));
             if found.is_empty() {
                 self.until_deadlines_are_decided(limit, stop).await;
+                self.watch_on();
             }
             if let Some(rules) = self.rules {
                 found.extend(rules.until_commands_succeed(limit, confidence.is_none()).await);
@@ -177,6 +216,7 @@ impl Steady<'_> {
     }
 
     /// A slow system may never work off the queue that a fault has caused. So it spends a third of its time without load.
+    /// One that refuses requests has no such queue, and has to recover under load.
     async fn until_requests_work(
         &self,
         endpoints: &mut Endpoints<'_>,
@@ -184,7 +224,29 @@ impl Steady<'_> {
         limit: Duration,
     ) -> Troubles {
         let mut found = self.watch(endpoints, confidence, limit / 3, true).await;
-        for _ in 0..2 {
+        let mut thirds = 1;
+        while endpoints.is_refused(&self.observed().answers, &found) {
+            if thirds == 3 {
+                return match self.with_pauses(endpoints, confidence, limit, found.clone(), 1).await {
+                    left if left.is_empty() => found.into_iter().map(cured_by_pause).collect(),
+                    left => left,
+                };
+            }
+            (found, thirds) = (self.watch(endpoints, confidence, limit / 3, true).await, thirds + 1);
+        }
+        self.with_pauses(endpoints, confidence, limit, found, 2).await
+    }
+
+    /// Pauses the load up to so many times, and returns what is left of the troubles.
+    async fn with_pauses(
+        &self,
+        endpoints: &mut Endpoints<'_>,
+        confidence: Confidence,
+        limit: Duration,
+        mut found: Troubles,
+        pauses: u32,
+    ) -> Troubles {
+        for _ in 0..pauses {
             // A pause does not help where answers are only too few.
             if found.iter().all(|one| one.state == State::Unknown && one.requests > 0 && one.failed == 0) {
                 break;
@@ -237,8 +299,11 @@ impl Steady<'_> {
                 {
                     return endpoints.conclude(&period, confidence);
                 }
-                (deadline, earlier) = (Deadline::after(limit.max(round)), period);
+                (deadline, earlier) = (Deadline::after(limit.max(round)), period.clone());
             }
+            // While it waits for a relapse, it gathers the answers that a later restart has to wait for.
+            let wanted =
+                if wanted.is_empty() { endpoints.wanted(&period, Confidence::Likely) } else { wanted };
             self.ask(&wanted, &mut asked);
             sleep(POLL_INTERVAL).await;
         }

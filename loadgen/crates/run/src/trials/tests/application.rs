@@ -56,6 +56,8 @@ pub(super) enum Bug {
     Errors { request: usize, replica: Option<usize>, share: f64, hangs: bool },
     /// A request fails until a replica is next restarted.
     StuckUntilRestart { request: usize },
+    /// All requests are refused, until none has come for a fifth of a second.
+    RetryStorm,
     /// A request takes 30 times as long, and at least 150 ms.
     Slow { request: usize },
     /// A request gets one wrong answer, after this many right ones.
@@ -91,6 +93,9 @@ struct State {
     was_killed: bool,
     is_stuck: bool,
     has_crashed: bool,
+    /// When a storm last refused a request, and whether it is over.
+    last_refusal: Option<Instant>,
+    has_calmed: bool,
     requests: u64,
     /// How many of each request have followed the first kill.
     since_kill: Vec<u64>,
@@ -118,6 +123,8 @@ impl Application {
             was_killed: false,
             is_stuck: false,
             has_crashed: false,
+            last_refusal: None,
+            has_calmed: false,
             requests: 0,
             since_kill: vec![0; script.latencies.len()],
             rng: ChaCha8Rng::seed_from_u64(seed),
@@ -178,6 +185,11 @@ impl Application {
                 }
                 Bug::StuckUntilRestart { request: own } if own == request && state.is_stuck => {
                     return (Answer::Error("500 stuck"), 0.001);
+                }
+                Bug::RetryStorm if !state.has_calmed => {
+                    let last = state.last_refusal.replace(Instant::now());
+                    state.has_calmed = last.is_some_and(|last| last.elapsed().as_secs_f64() > 0.2);
+                    return (Answer::Error("429 slow down"), 0.001);
                 }
                 Bug::Slow { request: own } if own == request => {
                     latency_s = (30.0 * latency_s).clamp(0.15, 0.9);

@@ -204,6 +204,22 @@ fn a_broken_application_never_passes_and_mostly_fails() {
 }
 
 #[test]
+fn errors_that_only_a_pause_of_the_load_cures_are_a_failure() {
+    let (script, mut scenario, _) = draw(0);
+    let script = Script {
+        replicas: script.replicas,
+        latencies: script.latencies,
+        bugs: vec![Bug::RetryStorm],
+        ..Script::default()
+    };
+    scenario.faults.retain(|fault| fault.kind.name() == "kill");
+    scenario.faults.truncate(1);
+    (scenario.load.stages[0].rate_from, scenario.load.stages[0].rate_to) = (100.0, 100.0);
+    let Conclusion { verdict, found } = hunt(&script, &scenario, &[]);
+    assert!(verdict == Verdict::Fail && found[0].text.contains("after the load had paused"), "{found:?}");
+}
+
+#[test]
 fn accepting_one_bug_hides_no_other() {
     for_seeds("accepted", |mut script, scenario, rng| {
         let (request, verdict) = (script.latencies.len() - 1, Verdict::Pass);

@@ -140,7 +140,7 @@ async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<
         rules: Some(&rules),
         supervisor: &supervisor,
         has_deadlines: false,
-        period: 0.into(),
+        period: Default::default(),
     };
     let trials = Trials {
         options,
@@ -151,6 +151,7 @@ async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<
         steady,
         start,
         set_up,
+        is_injecting: false.into(),
     };
     let generator = Generator {
         application,
