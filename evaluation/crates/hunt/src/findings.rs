@@ -8,13 +8,15 @@ use serde::Serialize;
 
 use crate::{
     outcome::{Finding, Outcome},
-    trial::{Avoided, Trigger, describe_all, split},
+    trial::{Avoided, Trigger, describe_all, is_shared},
 };
 
 /// Further distinct findings are not listed.
 const MAX_ENTRIES: usize = 200;
-/// For this many times what a finding has cost, the hunt keeps away from similar faults, and from the very same ones.
-const AVOIDANCE: (f64, f64) = (5.0, 15.0);
+/// For this many times what a finding has cost, the hunt keeps away from similar faults.
+const AVOID_SIMILAR: f64 = 5.0;
+/// The same for the very faults that have caused it.
+const AVOID_SAME: f64 = 15.0;
 
 /// The distinct findings, in the order in which they were found.
 #[derive(Debug, Default, Serialize)]
@@ -146,7 +148,7 @@ impl Findings {
                     accepted,
                     trial: trial.map(|trial| describe_all(trial, cluster)),
                     triggers: trial.map(Trigger::all).unwrap_or_default(),
-                    is_shared: trial.and_then(split).is_some(),
+                    is_shared: trial.is_some_and(is_shared),
                     ..Entry::default()
                 });
             }
@@ -179,8 +181,8 @@ impl Findings {
     pub(crate) fn avoided(&self, seconds: f64) -> Vec<Avoided> {
         let avoided = self.all.iter().filter_map(|entry| {
             let times = (seconds - entry.last_s) / entry.cost_s;
-            let is_broad = times < AVOIDANCE.0 && (entry.accepted.is_none() || entry.runs > 1);
-            (times < AVOIDANCE.1).then(|| Avoided { triggers: entry.triggers.clone(), is_broad })
+            let is_broad = times < AVOID_SIMILAR && (entry.accepted.is_none() || entry.runs > 1);
+            (times < AVOID_SAME).then(|| Avoided { triggers: entry.triggers.clone(), is_broad })
         });
         avoided.collect()
     }

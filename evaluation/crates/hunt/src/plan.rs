@@ -14,8 +14,10 @@ use crate::shard::Shard;
 /// Keys in use at a time, and operations on each. Few keys show races; short-lived ones keep a lost write from being
 /// overwritten.
 const CONTENTION: [(u32, u32); 4] = [(1, 40), (2, 16), (8, 8), (16, 30)];
-/// The rate at which operations overlap often enough to race, and the most by which a rate is multiplied for that.
-const RACING: (f64, f64) = (250.0, 4.0);
+/// The rate at which operations overlap often enough to race.
+const RACING_RATE: f64 = 250.0;
+/// The most by which a rate is multiplied for that.
+const MAX_RAISE: f64 = 4.0;
 
 /// What the user has fixed.
 #[derive(Debug, Default)]
@@ -112,7 +114,7 @@ impl Plan {
     pub(crate) fn vary_load(&mut self, settings: &Settings, has_headroom: bool, rng: &mut ChaCha8Rng) {
         if has_headroom && settings.may_raise_rate(&self.scenario) && rng.random() {
             let usual = peak_rate(&self.scenario.load);
-            self.set_stages(&[stage(Duration::from_secs(1), RACING.0.clamp(usual, RACING.1 * usual))]);
+            self.set_stages(&[stage(Duration::from_secs(1), RACING_RATE.clamp(usual, MAX_RAISE * usual))]);
         }
         if let Some(contention) = CONTENTION.get(rng.random_range(0..=CONTENTION.len())) {
             self.set_contention(settings, *contention);

@@ -20,7 +20,9 @@ use crate::{
 };
 
 /// A run ends after this long, this many operations or this many faults. That bounds its history and its logs.
-const MAX_RUN: (Duration, u64, usize) = (Duration::from_secs(600), 500_000, 500);
+const MAX_LENGTH: Duration = Duration::from_secs(600);
+const MAX_OPERATIONS: u64 = 500_000;
+const MAX_FAULTS: usize = 500;
 /// Users log in once for each run, and their tokens may expire after five minutes.
 const MAX_SESSION: Duration = Duration::from_secs(180);
 /// If there are other variables to draw, a run lasts for this many of its starts, or twice as many elections.
@@ -76,6 +78,8 @@ pub(crate) struct Run {
     pub(crate) has_raised_rate: bool,
     /// How long the system took to start.
     pub(crate) start: Duration,
+    /// How many of its requests had failed when it was last steady.
+    errors: u64,
     /// The strategy that pays for its time, and until when that is paid, s.
     account: (Option<usize>, f64),
 }
@@ -193,6 +197,7 @@ impl Planner {
             survived: Vec::new(),
             has_raised_rate,
             start: Duration::ZERO,
+            errors: 0,
             account: (payer, 0.0),
         })
     }
@@ -249,7 +254,8 @@ impl Planner {
         avoided: &[Avoided],
     ) -> Option<Vec<Fault>> {
         self.charge(run, status.trial.ended_s);
-        self.known.calls.learn(status, &run.faults);
+        let had_errors = status.errors > std::mem::replace(&mut run.errors, status.errors);
+        self.known.calls.learn(status, &run.faults, had_errors);
         for account in &mut self.accounts {
             account.strategy.hear(&News::Recovered(run.last_trial(), status), &self.known);
         }
@@ -276,7 +282,9 @@ impl Planner {
         }
         // A run that has started gets a trial, and a doubt gets its answer.
         let is_needed = run.faults.is_empty() || run.purpose.is_follow_up();
-        if !is_needed && (left.is_zero() || status.operations >= MAX_RUN.1 || run.faults.len() >= MAX_RUN.2) {
+        if !is_needed
+            && (left.is_zero() || status.operations >= MAX_OPERATIONS || run.faults.len() >= MAX_FAULTS)
+        {
             return None;
         }
         // A job may have ended since.
@@ -338,7 +346,7 @@ impl Planner {
         run.plan.length.or(settings.length).unwrap_or(usual.min(if logs_in {
             MAX_SESSION
         } else {
-            MAX_RUN.0
+            MAX_LENGTH
         }))
     }
 

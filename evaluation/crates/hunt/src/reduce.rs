@@ -16,7 +16,7 @@ use crate::{
     plan::{warmup, with_faults},
     planner::Run,
     pool::{Judged, Pool},
-    strategy::{Knowledge, calls},
+    strategy::{Knowledge, coverage::at_calls},
     trial::{is_aimed, is_survivable, split},
 };
 
@@ -212,10 +212,10 @@ impl Reducer<'_> {
         smallest: &mut Option<Judged>,
         budget: Budget,
     ) -> bool {
-        if let Some(apart) = split(&failure.trial) {
+        if let Some(apart) = split(&failure.trial, &self.known.calls) {
             self.fails(failure, apart, smallest, budget).await;
         }
-        let (trial, suspects) = (failure.trial.clone(), calls::suspects(self.known, &failure.trial));
+        let (trial, suspects) = (failure.trial.clone(), at_calls::suspects(self.known, &failure.trial));
         let mut fails = self.fails(failure, trial.clone(), smallest, budget).await;
         let is_precise = trial.iter().all(|fault| fault.kind.capability().is_of_messages());
         if suspects.is_empty() || (fails && (is_precise || failure.finding.is_outage)) {

@@ -133,7 +133,7 @@ impl Search {
 
     /// The next trial of a run that is steady; `None` if it is to end.
     pub(crate) fn next_trial(&mut self, run: &mut Run, status: &Status) -> Result<Option<Vec<Fault>>> {
-        self.ready_s.get_or_insert(self.summary.seconds);
+        self.ready_s.get_or_insert(self.summary.seconds - (status.elapsed_s - status.trial.ended_s).max(0.0));
         if self.inventory.has_project() {
             self.see(&status.members)?;
         }
@@ -239,8 +239,8 @@ impl Search {
         }
         // If the hunt goes on, it has to know which call to keep away from.
         let failed = outcome.findings.first().and_then(|finding| outcome.trial_of(finding, &run.faults));
-        if let Some(apart) = failed.and_then(trial::split) {
-            let trials = apart.into_iter().map(|fault| vec![fault]).collect();
+        if let Some(apart) = failed.and_then(|trial| trial::split(trial, &planner.known.calls)) {
+            let trials = Fault::trials(&apart).map(<[Fault]>::to_vec).collect();
             planner.queue.push_back((Purpose::Search, Plan { trials, ..run.plan.clone() }));
         }
         let cost_s = 2.0 * run.start.as_secs_f64()

@@ -9,6 +9,8 @@ use loadgen_scenario::{
     fault::{BreakCall, CallName, Capability, Duplicate, FaultKind, ProcessState},
 };
 
+use crate::calls::CallPoints;
+
 /// Faults that exercise the same code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Family {
@@ -134,12 +136,27 @@ pub(crate) fn is_alike(one: &Fault, other: &Fault) -> bool {
     state == other.kind.process_state() && (state == ProcessState::Untouched || one.target == other.target)
 }
 
-/// A trial for each of the faults at calls that share this one; `None` for any other trial.
-pub(crate) fn split(trial: &[Fault]) -> Option<Vec<Fault>> {
+/// Whether several faults at calls share this trial only to save time.
+pub(crate) fn is_shared(trial: &[Fault]) -> bool {
+    let at_calls = trial.iter().filter(|fault| is_aimed(fault)).count();
     // Of a pair that waits at once, one may be the cause of the other's call.
-    let is_shared = trial.iter().all(is_aimed) && (trial.len() > 2 || trial.get(1)?.trigger.is_some());
-    is_shared
-        .then(|| trial.iter().map(|fault| Fault { trigger: trial[0].trigger, ..fault.clone() }).collect())
+    at_calls > 2 || (at_calls == 2 && trial[1].trigger.is_some())
+}
+
+/// A trial for each fault of a shared one; `None` for any other. One whose call only follows errors keeps the faults that cause those.
+pub(crate) fn split(trial: &[Fault], points: &CallPoints) -> Option<Vec<Fault>> {
+    let needs_cause = |fault: &&Fault| {
+        let known = fault.kind.crash_point().call().and_then(|point| points.0.get(&point));
+        known.is_some_and(|known| known.cause.is_some())
+    };
+    let (own, cause) = match trial.iter().take_while(needs_cause).count() {
+        0 => (trial, &[][..]),
+        count => trial.split_at(count),
+    };
+    let apart = own.iter().flat_map(|fault| {
+        std::iter::once(Fault { trigger: trial[0].trigger, ..fault.clone() }).chain(cause.iter().cloned())
+    });
+    (is_shared(trial) && own.len() > 1 && own.iter().all(is_aimed)).then(|| apart.collect())
 }
 
 /// Whether a fault acts on a certain call or request.
@@ -157,11 +174,14 @@ pub(crate) fn describe_all(faults: &[Fault], cluster: &Cluster) -> String {
     if faults.is_empty() {
         return "waiting for a call to break".to_owned();
     }
-    if split(faults).is_some() {
+    if is_shared(faults) && faults.iter().all(is_aimed) {
         let kinds = BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.name()));
         return format!("{} at {} call points", Vec::from_iter(kinds).join(", "), faults.len());
     }
-    Vec::from_iter(faults.iter().map(|fault| describe(fault, cluster))).join("; ")
+    let (at_calls, others): (Vec<_>, Vec<_>) =
+        faults.iter().cloned().partition(|fault| is_shared(faults) && is_aimed(fault));
+    let shared = (!at_calls.is_empty()).then(|| describe_all(&at_calls, cluster));
+    Vec::from_iter(shared.into_iter().chain(others.iter().map(|fault| describe(fault, cluster)))).join("; ")
 }
 
 /// `kill of leader for 200ms, 50ms after the election`.

@@ -32,6 +32,8 @@ pub struct Breakpoint {
     pub is_exact: bool,
     /// A pattern for [`Call::previous`].
     pub previous: Option<String>,
+    /// A pattern for [`Call::follows`].
+    pub follows: Option<String>,
     /// Which half of it.
     pub phase: Phase,
     /// How many matches pass first.

@@ -34,6 +34,8 @@ pub struct Conversation {
     transaction: Transaction,
     /// The same for [`Call::former`].
     former_transaction: Transaction,
+    /// The [`Call::follows`] of the next calls. One connection does not show it.
+    pub follows: String,
 }
 
 impl Conversation {
@@ -154,7 +156,8 @@ impl Conversation {
             kinds.into_iter().map(|kind| self.transaction.add(&name, kind)).max().unwrap_or_default();
         let only = (awaits == Awaits::Nothing).then_some(phase);
         self.count += 1;
-        let call = Call { name, previous, protocol, access, is_pipelined: true, only, former };
+        let follows = self.follows.clone();
+        let call = Call { name, previous, follows, protocol, access, is_pipelined: true, only, former };
         Seen { number: self.count - 1, call, outcome: None }
     }
 }

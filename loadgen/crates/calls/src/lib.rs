@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::conversation::{Conversation, Seen};
 
+/// A call [follows](Call::follows) another if it begins this soon after the end of that. A later one probably serves another request.
+pub const MAX_GAP: std::time::Duration = std::time::Duration::from_millis(25);
+
 /// One half of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -101,6 +104,8 @@ pub struct Call {
     pub name: String,
     /// The last read or write before it in its transaction, if any. Elsewhere, a pool makes the order arbitrary.
     pub previous: String,
+    /// The read or write that the caller has just ended at the same callee, if any.
+    pub follows: String,
     /// Its protocol.
     pub protocol: Protocol,
     /// What it does.

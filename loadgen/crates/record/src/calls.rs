@@ -60,6 +60,7 @@ impl CallCount {
         CallPoint {
             call: CallName { caller, callee, name },
             previous: (!previous.is_empty()).then_some(previous),
+            follows: None,
             phase,
         }
     }

@@ -22,7 +22,7 @@ use tokio::{
 use crate::{
     RunOptions,
     calls::Calls,
-    injection::{Injected, Injector, Progress, Targets, evidence::Recorder, duplicates::Generators},
+    injection::{Injected, Injector, Progress, Targets, evidence::Recorder, generators::Generators},
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
@@ -124,6 +124,7 @@ pub(crate) async fn load(
         injector.generators =
             Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent, has_deadlines });
         injector.calls.clone_from(&calls);
+        injector.is_searching = options.chooser().is_some();
         if options.has_trials() {
             let steady = Steady {
                 load: &scenario.load,

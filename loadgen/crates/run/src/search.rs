@@ -9,7 +9,7 @@ use loadgen_cluster::{
 use loadgen_record::{
     calls::CallCount, file_operations::FileOperationCount, properties::Property, trials::TrialRecord,
 };
-use loadgen_scenario::{Fault, Inventory, UnknownService};
+use loadgen_scenario::{Fault, Inventory, UnknownService, fault::CallName};
 use serde::{Deserialize, Serialize};
 use veil_types::NodeId;
 
@@ -37,7 +37,8 @@ pub struct Status {
     pub trial: TrialRecord,
     /// How many operations have ended.
     pub operations: u64,
-
+    /// How many of them did not succeed.
+    pub errors: u64,
     /// How long the load has lasted, s.
     pub elapsed_s: f64,
     /// Whether there is a rule that only the end of the run can evaluate, such as an `eventually_` command.
@@ -48,8 +49,21 @@ pub struct Status {
     pub files: Vec<FileOperationCount>,
     /// The calls since the start.
     pub calls: Vec<CallCount>,
+    /// Which of them have followed which.
+    pub sequences: Vec<CallSequence>,
     /// For each fault of the trial, whether it has waited in vain for its file operation or its call.
     pub missed: Vec<bool>,
+}
+
+/// How often a call has come just after another between the same two members.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CallSequence {
+    /// The later one.
+    pub call: CallName,
+    /// The name of the earlier one.
+    pub follows: String,
+    /// How often.
+    pub count: u64,
 }
 
 /// What only a running cluster shows of its members.

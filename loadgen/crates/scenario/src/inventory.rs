@@ -184,7 +184,7 @@ impl Inventory {
 
     /// Whether a run here can record the calls between members.
     pub fn can_observe_calls(&self) -> bool {
-        self.common_obstacle(&BreakCall { action: Action::Hold, count: 1 }.into()).is_none()
+        self.common_obstacle(&BreakCall::once(Action::Hold).into()).is_none()
     }
 
     /// Why a fault cannot hit this member.

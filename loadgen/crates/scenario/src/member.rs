@@ -9,7 +9,7 @@ use veil_types::NodeId;
 pub(crate) const SERVICE_PREFIX: &str = "service:";
 
 /// A part of the system that a scenario can name.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Member {
     /// Node `n1`, `n2`, …
     Node(NodeId),

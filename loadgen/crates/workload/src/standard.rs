@@ -40,14 +40,9 @@ pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: 
 
 /// Draws one of the requests of a named operation. Each has a key, and the number of its operation as its
 /// value.
-pub(crate) fn draw_named(
-    workload: &Workload,
-    requests: &[(&'static str, u32)],
-    op: u64,
-    rng: &mut impl Rng,
-) -> Op {
+pub(crate) fn draw_named(keys: u32, requests: &[(&'static str, u32)], op: u64, rng: &mut impl Rng) -> Op {
     let drawn = requests.choose_weighted(rng, |(_, weight)| *weight).unwrap_or(&requests[0]);
-    Op { f: drawn.0, key: Some(rng.random_range(0..workload.keys)), value: json!(op) }
+    Op { f: drawn.0, key: Some(rng.random_range(0..keys)), value: json!(op) }
 }
 
 /// Turns ever more reads of a growing set into adds. All reads together then grow with the square root of the number of

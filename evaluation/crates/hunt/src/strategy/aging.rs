@@ -10,8 +10,9 @@ use crate::plan::{Plan, peak_rate, stage};
 
 /// The length of the first such run. A third of each is its warm-up.
 const SHORTEST: Duration = Duration::from_secs(21);
-/// None is longer than this, or than this part of the hunt.
-const LONGEST: (Duration, u32) = (Duration::from_secs(1200), 8);
+const LONGEST: Duration = Duration::from_secs(1200);
+/// None takes more than one of this many parts of the hunt.
+const PARTS: u32 = 8;
 /// These bound the history of a run, and the memory and data of its nodes.
 const MAX_OPERATIONS: f64 = 500_000.0;
 const MAX_BYTES: u64 = 4 << 30;
@@ -47,9 +48,8 @@ impl Strategy for Aging {
         } else {
             usual
         };
-        let whole = (SHORTEST * 2u32.pow(self.runs.min(8)))
-            .min(settings.time_limit / LONGEST.1)
-            .clamp(SHORTEST, LONGEST.0);
+        let whole =
+            (SHORTEST * 2u32.pow(self.runs.min(8))).min(settings.time_limit / PARTS).clamp(SHORTEST, LONGEST);
         let third = Duration::from_secs(
             (whole.min(context.left / 2).as_secs().min((self.max_operations / rate) as u64) / 3).max(1),
         );

@@ -1,7 +1,8 @@
 //! What strategies know of the system, and how they make faults for it.
 
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
+use loadgen_calls::Protocol;
 use loadgen_scenario::{
     After, Fault, Inventory, Member, MemberInfo, Scenario, Target, Trigger, fault::FaultKind,
 };
@@ -47,6 +48,21 @@ impl Knowledge {
         let has_data = base.checks_history() || (base.runs_commands() && nodes.len() > 1);
         base.cluster.names_leader()
             || (has_data && (is_replicated || !services.iter().any(|one| one.has_volume())))
+    }
+
+    /// The protocols in which other members call this one.
+    pub(crate) fn protocols_served_by(&self, member: &Member) -> BTreeSet<Protocol> {
+        let served = BTreeSet::from_iter(
+            self.calls.0.iter().map(|(point, about)| (&point.call.callee, about.protocol)),
+        );
+        let own =
+            served.into_iter().filter(|(callee, _)| self.base.cluster.members_named(callee).contains(member));
+        own.map(|(_, protocol)| protocol).collect()
+    }
+
+    /// Whether the load or another member calls it, so that it serves several requests at once.
+    pub(crate) fn is_called(&self, member: &Member) -> bool {
+        member.service().is_none() || !self.protocols_served_by(member).is_empty()
     }
 
     /// Whether faults of this type are injected.

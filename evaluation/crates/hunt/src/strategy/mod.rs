@@ -1,11 +1,11 @@
 //! The strategies that propose trials, and their shares of a hunt's time. No I/O.
 
 mod aging;
-pub(crate) mod calls;
 mod context;
+pub(crate) mod coverage;
 mod crash_points;
 mod data_loss;
-mod duplicates;
+
 mod episodes;
 mod leaks;
 mod outages;
@@ -13,7 +13,7 @@ mod overlaps;
 mod patterns;
 mod repeats;
 mod retries;
-mod services;
+
 mod startup;
 
 use std::time::Duration;
@@ -72,43 +72,19 @@ pub struct StrategyEntry {
 /// All strategies.
 pub const STRATEGIES: &[StrategyEntry] = &[
     StrategyEntry {
-        name: "services",
-        about: "Each type of fault at each member, one at a time. A graceful restart of each comes first, and common faults come most often.",
-        application: 50,
-        store: 20,
+        name: "coverage",
+        about: "Each type of fault at each member, each way to break each [call](../testing/calls.md), and writes that are sent twice. [What covers the most for its time](../testing/hunt.md#the-order-of-trials) comes next. In an application, the others wait until that yields little.",
+        application: 110,
+        store: 28,
         cost_s: 0.0,
-        new: || Box::<services::Services>::default(),
-    },
-    StrategyEntry {
-        name: "writes",
-        about: "Each [call](../testing/calls.md) that writes or commits is broken once in each of the most promising ways.",
-        application: 300,
-        store: 4,
-        cost_s: 0.0,
-        new: || Box::new(calls::Calls::new(true)),
-    },
-    StrategyEntry {
-        name: "calls",
-        about: "The other faults at calls, in rounds: a reset at each point, the calls that only follow an error, retries, and the rest.",
-        application: 60,
-        store: 4,
-        cost_s: 8.0,
-        new: || Box::new(calls::Calls::new(false)),
-    },
-    StrategyEntry {
-        name: "duplicates",
-        about: "Idempotent writes are sent twice, together or in a row.",
-        application: 8,
-        store: 2,
-        cost_s: 0.0,
-        new: || Box::<duplicates::Duplicates>::default(),
+        new: || Box::<coverage::MostCoverage>::default(),
     },
     StrategyEntry {
         name: "repeats",
         about: "The same restart, kill or pause three times, with a recovery in between.",
         application: 14,
         store: 3,
-        cost_s: 6.0,
+        cost_s: 14.0,
         new: || Box::<repeats::Repeats>::default(),
     },
     StrategyEntry {

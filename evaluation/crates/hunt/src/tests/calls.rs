@@ -40,9 +40,21 @@ fn at_calls(runs: &[Scenario]) -> Vec<String> {
 fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
     let (runs, summary) = play_with(APPLICATION, "--time-limit 5m", calls, correct);
     let all = at_calls(&runs);
-    let first = ["reply to `app -> db: COMMIT", "SELECT", "BEGIN", "refunds"]
-        .map(|name| all.iter().position(|one| one.contains(name)).unwrap());
-    assert!(first.is_sorted() && all[first[3] + 1].starts_with("reject_call"), "{all:#?}");
+    let first = Vec::from_iter(Fault::trials(&runs[0].faults).next().unwrap().iter().map(describe));
+    assert!(first.contains(&"reset_call at the reply to `app -> db: COMMIT`".to_owned()), "{first:#?}");
+    let has_refund = |trial: &&[Fault]| trial.iter().any(|fault| describe(fault).contains("refunds"));
+    let with_refund = runs.iter().flat_map(|run| Fault::trials(&run.faults)).find(has_refund).unwrap();
+    assert!(with_refund.iter().any(|fault| fault.kind.rejects_call()), "{all:#?}");
+    let mut points = crate::calls::CallPoints::default();
+    let faults = &with_refund[with_refund.len() - 1..];
+    let record = TrialRecord { faults: 1, ended_s: 9.0, ..TrialRecord::default() };
+    let refunds = calls(with_refund).split_off(6);
+    points.learn(&Status { trial: record, calls: refunds, ..Status::default() }, faults, true);
+    let apart = trial::split(with_refund, &points).unwrap();
+    assert!(
+        Fault::trials(&apart).count() == 2 && Fault::trials(&apart).all(|trial| trial.len() > 1),
+        "{apart:#?}"
+    );
     assert!(all.iter().any(|one| one.starts_with("kill of n1 at")), "one replica at a time");
     assert!(summary.to_string().contains("12 of 12 call points"), "{summary}");
 }
@@ -50,7 +62,8 @@ fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
 #[test]
 fn a_request_is_rejected_before_any_reply_is_lost() {
     let all = at_calls(&play_with(APPLICATION, "--time-limit 2m", calls, correct).0);
-    assert!(all[..2].iter().all(|one| one.starts_with("reject_call")), "{all:#?}");
+    let charges = Vec::from_iter(all.iter().filter(|one| one.contains("POST /charges")));
+    assert!(charges[..2].iter().all(|one| one.starts_with("reject_call")), "{all:#?}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Whole searches against a pretended system, without a process or a clock.
 
 mod calls;
+mod order;
 mod verdicts;
 
 use std::{collections::BTreeSet, time::Duration};
@@ -107,8 +108,12 @@ fn play_with(
             if !outcome.is_clean() {
                 break;
             }
+            let recent = |row: CallCount| {
+                let is_recent = row.last_fault.is_none_or(|number| record.fault_numbers().contains(&number));
+                CallCount { last_s: if is_recent { record.ended_s } else { 0.0 }, ..row }
+            };
             let status = Status {
-                calls: calls(&run.faults),
+                calls: calls(&run.faults).into_iter().map(recent).collect(),
                 has_last_rules: tables.contains("eventually_"),
                 ..status(record.clone())
             };
@@ -197,8 +202,13 @@ fn every_type_is_tried_within_a_few_minutes() {
 fn an_application_is_started_once_and_gets_the_common_trials_first() {
     let (runs, summary) = play(APPLICATION, "--time-limit 9m", correct);
     let [run] = &runs[..] else { panic!("{} runs", runs.len()) };
-    let first = Vec::from_iter(run.faults[..4].iter().map(|fault| trial::describe(fault, &run.cluster)));
-    assert_eq!(first, ["restart of db", "restart of worker", "restart of app-1", "restart of app-2"]);
+    let first = BTreeSet::from_iter(
+        run.faults[..8].iter().map(|fault| (fault.kind.name(), fault.target.to_string())),
+    );
+    assert!(
+        first.len() == 8 && first.iter().all(|(kind, _)| ["restart", "kill"].contains(kind)),
+        "{first:?}"
+    );
     assert!(run.faults.windows(3).any(|three| three[0] == three[1] && three[1] == three[2]));
     assert!(run.faults.iter().any(|fault| fault.trigger.unwrap().after == After::Injection));
     assert_eq!(longest(&run.faults), Duration::from_secs(60));
@@ -290,13 +300,12 @@ fn a_pass_needs_half_of_the_runs_and_of_the_types_and_every_member() {
         outcome.undecided = (!run.seed.is_multiple_of(4) && !run.faults.is_empty()).then(String::new);
     };
     assert!(reason(play(STORE, "", gives_up)).ends_with("runs were undecided"));
+    let short = reason(play(APPLICATION, "--time-limit 3s", correct));
+    assert!(short.starts_with("no fault took effect on app (n1), app (n2)"), "{short}");
+    let longer = reason(play(APPLICATION, "--time-limit 20s", correct));
     assert!(
-        reason(play(APPLICATION, "--time-limit 3s", correct))
-            .starts_with("no fault took effect on app (n1), app (n2);")
-    );
-    assert_eq!(
-        reason(play(APPLICATION, "--time-limit 7s --only restart,kill,pause,stop", correct)),
-        "only 1 of 4 types of faults took effect; raise --time-limit to about 1m"
+        longer.starts_with("only ") && longer.contains(" types of faults took effect; raise --time-limit"),
+        "{longer}"
     );
 }
 
@@ -395,7 +404,7 @@ fn triggers_are_listed_apart_and_an_accepted_one_hides_no_other() {
         summary.findings.all.iter().map(|entry| {
             (entry.trial.as_ref().unwrap().split(' ').next().unwrap(), entry.accepted.is_some())
         });
-    assert_eq!(Vec::from_iter(listed), [("restart", false), ("power_cut", true), ("silent", false)]);
+    assert_eq!(Vec::from_iter(listed), [("restart", false), ("silent", false), ("power_cut", true)]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_calls::{
-    Call, Outcome,
+    Call, Outcome, Phase,
     control::{CallId, Change, Event},
 };
 use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
@@ -15,6 +15,7 @@ use loadgen_scenario::fault::CallName;
 use veil_types::NodeId;
 
 use super::names::Names;
+use crate::search::CallSequence;
 
 /// Further kinds of calls are not recorded.
 const MAX_KINDS: usize = 5000;
@@ -54,6 +55,8 @@ pub(super) struct Log {
     names: BTreeMap<String, Names>,
     kinds: Vec<CallCount>,
     index: BTreeMap<Key, usize>,
+    /// How often each kind has followed a call of each name.
+    sequences: BTreeMap<(usize, String), u64>,
     recent: VecDeque<Entry>,
     windows: Vec<Window>,
     /// The names that 0.1.5 gave to calls which now have another.
@@ -64,8 +67,8 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn new(started: SystemTime, members: BTreeMap<NodeId, String>) -> Self {
-        let (names, kinds, index, recent, windows, renamed, hits) = Default::default();
-        Self { started, members, names, kinds, index, recent, windows, renamed, hits }
+        let (names, kinds, index, sequences, recent, windows, renamed, hits) = Default::default();
+        Self { started, members, names, kinds, index, sequences, recent, windows, renamed, hits }
     }
 
     pub(super) fn add(&mut self, Event(time, id, change): Event) {
@@ -90,7 +93,7 @@ impl Log {
     }
 
     fn begin(&mut self, id: CallId, call: Call, at_s: f64) -> Option<()> {
-        let Call { name, previous, protocol, access, is_pipelined, only, former } = call;
+        let Call { name, previous, follows, protocol, access, is_pipelined, only, former } = call;
         let (caller, callee) = (self.members.get(&id.caller)?.clone(), self.members.get(&id.callee)?.clone());
         if let Some(former) = former.filter(|former| former.name != name && self.renamed.len() < MAX_KINDS) {
             self.renamed.insert(CallName {
@@ -114,6 +117,12 @@ impl Log {
         }
         let kind = *self.index.entry(key(&new)).or_insert(self.kinds.len());
         self.kinds.extend((kind == self.kinds.len()).then_some(new));
+        if !follows.is_empty() && self.kinds[kind].previous.is_empty() {
+            let sequence = (kind, self.mask_name(kind, follows));
+            if self.sequences.len() < MAX_KINDS || self.sequences.contains_key(&sequence) {
+                *self.sequences.entry(sequence).or_default() += 1;
+            }
+        }
         let near = self
             .windows
             .iter()
@@ -149,6 +158,20 @@ impl Log {
             }
         }
         kind
+    }
+
+    /// Removes the values from another name between the same ends as this kind.
+    fn mask_name(&mut self, kind: usize, name: String) -> String {
+        self.mask(CallCount { name, ..self.kinds[kind].clone() }).name
+    }
+
+    pub(super) fn sequences(&mut self) -> Vec<CallSequence> {
+        let (kinds, mut sums) = (self.masked_kinds(), BTreeMap::<_, u64>::new());
+        for ((kind, follows), count) in self.sequences.clone() {
+            let call = kinds[kind].point(Phase::Request).call;
+            *sums.entry((call, self.mask_name(kind, follows))).or_default() += count;
+        }
+        sums.into_iter().map(|((call, follows), count)| CallSequence { call, follows, count }).collect()
     }
 
     pub(super) fn inject(&mut self, fault: usize, at_s: f64) {

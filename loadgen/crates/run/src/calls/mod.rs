@@ -21,10 +21,11 @@ use loadgen_scenario::{
     fault::{CLIENTS, CallName},
 };
 use parking_lot::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use veil_types::NodeId;
 
 use self::log::Log;
+use crate::search::CallSequence;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -34,8 +35,8 @@ pub(crate) struct Calls {
     /// Replicas have the same name.
     members: BTreeMap<NodeId, String>,
     log: Mutex<Log>,
-    /// Keeps the events of concurrent commands in order.
-    turn: tokio::sync::Mutex<()>,
+    /// When the last command was sent. The lock keeps the events of concurrent commands in order.
+    fetched: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Calls {
@@ -47,7 +48,7 @@ impl Calls {
         let members =
             BTreeMap::from_iter(nodes.chain(cluster.services()).chain([(OUTSIDE, CLIENTS.to_owned())]));
         let log = Mutex::new(Log::new(started, members.clone()));
-        Some(Self { cluster: cluster.clone(), members, log, turn: Default::default() })
+        Some(Self { cluster: cluster.clone(), members, log, fetched: Default::default() })
     }
 
     /// Refuses a scenario whose calls cannot be seen, or have unknown ends.
@@ -85,9 +86,16 @@ impl Calls {
             .collect()
     }
 
+    /// Fetches the latest events, unless that was done within `age`.
+    pub(crate) async fn refresh(&self, age: Duration) -> Result<(), DriverError> {
+        let is_fresh = self.fetched.lock().await.is_some_and(|fetched| fetched.elapsed() < age);
+        if is_fresh { Ok(()) } else { self.execute(Command::Poll).await }
+    }
+
     pub(crate) async fn execute(&self, command: Command) -> Result<(), DriverError> {
         let Some(control) = self.cluster.calls() else { return Ok(()) };
-        let _turn = self.turn.lock().await;
+        let mut fetched = self.fetched.lock().await;
+        *fetched = Some(Instant::now());
         let events = control.execute(command).await?;
         let mut log = self.log.lock();
         events.into_iter().for_each(|event| log.add(event));
@@ -135,6 +143,11 @@ impl Calls {
     /// Each kind of call, but for those that have only come in these times.
     pub(crate) fn counts(&self, left_out: &[Range<f64>]) -> Vec<CallCount> {
         self.log.lock().counts(left_out)
+    }
+
+    /// Which calls have followed which.
+    pub(crate) fn sequences(&self) -> Vec<CallSequence> {
+        self.log.lock().sequences()
     }
 
     /// All calls that are still known.

@@ -18,6 +18,8 @@ use veil_types::NodeId;
 use crate::calls::Calls;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a breakpoint is set again, since a callee that has restarted does not know it.
+const RENEWAL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a message stays held after a stop signal, for the handler to run. The member may need it to finish its work.
 const SIGNAL_DELAY: Duration = Duration::from_millis(400);
 
@@ -48,14 +50,19 @@ impl AtCall {
             name: point.call.name.clone(),
             is_exact: calls.has_name(&point.call),
             previous: kind.crash_point().previous.clone(),
+            follows: point.follows.clone(),
             phase: point.phase,
             skip: kind.crash_point().skip.unwrap_or(0),
             skips_empty_for: limit / 2,
             is_for_rejection: kind.rejects_call(),
         };
+        let mut renewal = began;
         while began.elapsed() < limit && is_loading() {
-            // A callee that has restarted does not know it yet.
-            calls.execute(Command::Set(*fault, breakpoint.clone())).await?;
+            if Instant::now() >= renewal {
+                calls.execute(Command::Set(*fault, breakpoint.clone())).await?;
+                renewal = Instant::now() + RENEWAL_INTERVAL;
+            }
+            calls.refresh(POLL_INTERVAL).await?;
             if calls.hits(*fault).is_some() {
                 return Ok(true);
             }
@@ -100,7 +107,7 @@ impl Effect for Breaking {
     fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         let AtCall { calls, fault, kind, .. } = &self.at;
         Box::pin(async move {
-            if let Some(&BreakCall { action, count }) = kind.downcast() {
+            if let Some(&BreakCall { action, count, .. }) = kind.downcast() {
                 return Ok(calls.execute(Command::Apply(*fault, action, count)).await?);
             }
             // A graceful stop delivers what the member has sent. In a container, that would go with its network.

@@ -9,7 +9,7 @@ use loadgen_record::evidence::COMMAND_MS;
 use loadgen_record::{Event, EventKind, interruption::Cause};
 use loadgen_scenario::{
     Target,
-    fault::{Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
+    fault::{BreakCall, Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
 };
 use loadgen_workload::generator::feedback::Control;
 use parking_lot::Mutex;
@@ -59,6 +59,11 @@ struct NodeFault {
 
 impl Injection<'_> {
     pub(super) async fn run(mut self, claims: Vec<Claim>) -> Injected {
+        let keys = self.kind.downcast::<BreakCall>().and_then(|fault| fault.keys);
+        let _narrowed = match keys.zip(self.injector.generators.as_ref()) {
+            Some((keys, generators)) => Some(generators.narrow(self.number, keys).await),
+            None => None,
+        };
         // The supervisor is not told yet: this fault explains no exit during the wait.
         if !self.kind.crash_point().longest_wait().is_zero() && !self.reach(&claims).await {
             claims.into_iter().for_each(Claim::healed);

@@ -5,8 +5,8 @@ mod choice;
 mod claims;
 mod coordinator;
 pub(crate) mod crash_point;
-pub(crate) mod duplicates;
 pub(crate) mod evidence;
+pub(crate) mod generators;
 pub(crate) mod healthy;
 mod lifecycle;
 #[cfg(test)]
@@ -18,9 +18,13 @@ use std::{pin::pin, sync::Arc, time::Duration};
 use loadgen_cluster::{Cluster, FIRST_DATABASE};
 use loadgen_record::{
     Event,
+    evidence::finding::MISSED,
     interruption::{Cause, Interruption},
 };
-use loadgen_scenario::{Fault, Target, When, fault::Topology};
+use loadgen_scenario::{
+    After, Fault, Target, When,
+    fault::{CrashPoint, FaultKind, Topology},
+};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::{
@@ -35,8 +39,8 @@ pub(crate) use self::choice::check_names;
 use self::{
     choice::{Choice, Roles},
     claims::{Claim, Claims, Footprint},
-    duplicates::Generators,
     evidence::Recorder,
+    generators::Generators,
     lifecycle::Injection,
     trigger::Triggers,
 };
@@ -47,6 +51,9 @@ const LONG_WAIT: Duration = Duration::from_secs(3);
 
 /// How long after the end of the load a fault that was due just before it may still be injected.
 const GRACE: Duration = Duration::from_secs(1);
+
+/// See [`Injector::with_patience`].
+const SHORT_WAIT: Duration = Duration::from_millis(300);
 
 /// The state of the load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -128,6 +135,8 @@ pub(crate) struct Injector {
     first: usize,
     /// Told when a fault has failed.
     on_failure: Arc<Notify>,
+    /// Whether a search has chosen the faults, and would rather try one again than wait long.
+    pub(crate) is_searching: bool,
     pub(crate) calls: Option<Arc<Calls>>,
     pub(crate) generators: Option<Generators>,
 }
@@ -160,6 +169,7 @@ impl Injector {
             supervisor,
             first: 0,
             on_failure: Arc::default(),
+            is_searching: false,
             calls: None,
             generators: None,
         }
@@ -182,7 +192,14 @@ impl Injector {
             recorder.clone(),
             supervisor.clone(),
         );
-        Self { first, on_failure, calls: self.calls.clone(), generators: self.generators.clone(), ..fresh }
+        Self {
+            first,
+            on_failure,
+            is_searching: self.is_searching,
+            calls: self.calls.clone(),
+            generators: self.generators.clone(),
+            ..fresh
+        }
     }
 
     /// See [`inject_all`].
@@ -239,7 +256,7 @@ impl Injector {
             }
         };
         self.triggers.claimed(number, claims.iter().map(|claim| claim.node).collect());
-        let kind = fault.kind.clone();
+        let kind = self.with_patience(number, &fault);
         let length = if kind.properties().heals_by_itself { Some(Duration::ZERO) } else { fault.heal };
         Injection {
             injector: &self,
@@ -255,6 +272,18 @@ impl Injector {
         }
         .run(claims)
         .await
+    }
+
+    /// A fault hardly waits for its call if the two before it have waited in vain, as their caller is probably stuck.
+    fn with_patience(&self, number: usize, Fault { kind, trigger, .. }: &Fault) -> FaultKind {
+        let is_stuck = self.is_searching
+            && number >= self.first + 2
+            && trigger.is_some_and(|trigger| trigger.after == After::Heal)
+            && (number - 2..number).all(|earlier| self.recorder.has(earlier, MISSED));
+        let point = CrashPoint { within: Some(SHORT_WAIT), ..kind.crash_point().clone() };
+        kind.at_crash_point(point)
+            .filter(|short| is_stuck && short.crash_point().call().is_some())
+            .unwrap_or(kind.clone())
     }
 
     /// What a fault has just run into.

@@ -348,11 +348,13 @@ impl Trials<'_> {
         let status = Status {
             operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
 
+            errors: self.errors(),
             elapsed_s: self.now_s(),
             has_last_rules: self.steady.rules.is_some_and(Rules::has_last_rules),
             members: Members::of(&*self.cluster).await,
             files: crash_point::count(&*self.cluster).await,
             calls: self.injector.calls.as_ref().map(|calls| calls.counts(&checking)).unwrap_or_default(),
+            sequences: self.injector.calls.as_ref().map(|calls| calls.sequences()).unwrap_or_default(),
             missed: trial.fault_numbers().map(|fault| self.evidence.has(fault, finding::MISSED)).collect(),
             trial,
         };

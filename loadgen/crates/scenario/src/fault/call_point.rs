@@ -58,6 +58,8 @@ pub struct CallPoint {
     pub call: CallName,
     /// The last read or write before it in its transaction; `None` for any.
     pub previous: Option<String>,
+    /// The read or write that the caller has just ended at the same callee; `None` for any.
+    pub follows: Option<String>,
     /// Whether it is the request or the reply.
     pub phase: Phase,
 }
@@ -65,6 +67,6 @@ pub struct CallPoint {
 impl fmt::Display for CallPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}`{}`", if self.phase == Phase::Reply { "the reply to " } else { "" }, self.call)?;
-        self.previous.iter().try_for_each(|previous| write!(f, " after `{previous}`"))
+        self.previous.iter().chain(&self.follows).try_for_each(|previous| write!(f, " after `{previous}`"))
     }
 }

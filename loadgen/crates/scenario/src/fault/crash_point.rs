@@ -24,6 +24,8 @@ pub struct CrashPoint {
     pub before_reply: Option<CallName>,
     /// See [`CallPoint::previous`]. If it is empty, no read or write may precede the call.
     pub previous: Option<String>,
+    /// See [`CallPoint::follows`].
+    pub follows: Option<String>,
     /// How many such calls pass first; or how many file operations, beginning with that one.
     pub skip: Option<u32>,
     /// See [`Self::longest_wait`].
@@ -32,10 +34,10 @@ pub struct CrashPoint {
 
 impl CrashPoint {
     /// The keys that wait for this call.
-    pub fn at_call(CallPoint { call, previous, phase }: CallPoint) -> Self {
+    pub fn at_call(CallPoint { call, previous, follows, phase }: CallPoint) -> Self {
         match phase {
-            Phase::Request => Self { before_call: Some(call), previous, ..Self::default() },
-            Phase::Reply => Self { before_reply: Some(call), previous, ..Self::default() },
+            Phase::Request => Self { before_call: Some(call), previous, follows, ..Self::default() },
+            Phase::Reply => Self { before_reply: Some(call), previous, follows, ..Self::default() },
         }
     }
 
@@ -43,7 +45,8 @@ impl CrashPoint {
     pub fn call(&self) -> Option<CallPoint> {
         let phase = if self.before_call.is_some() { Phase::Request } else { Phase::Reply };
         let call = self.before_call.as_ref().or(self.before_reply.as_ref())?.clone();
-        Some(CallPoint { call, previous: self.previous.clone().filter(|name| !name.is_empty()), phase })
+        let previous = self.previous.clone().filter(|name| !name.is_empty());
+        Some(CallPoint { call, previous, follows: self.follows.clone(), phase })
     }
 
     /// After this time, a fault at a file operation is injected anyway, and one at a call is left out.
@@ -79,6 +82,12 @@ impl CrashPoint {
                 string("the name of a call, such as \"UPDATE items\"").optional(),
                 "the call must follow this read or write in its transaction; `\"\"` for none",
             ),
+            FaultKey::field(
+                "follows",
+                &mut self.follows,
+                string("the name of a call, such as \"POST /rpc\"").optional(),
+                "the caller must just have ended this read or write at the same callee, on any connection",
+            ),
         ];
         let shared = [
             FaultKey::field(
@@ -107,7 +116,9 @@ impl CrashPoint {
         let given = self.before.iter().count() + self.before_call.iter().chain(&self.before_reply).count();
         let (wrong, expected) = match given {
             2.. => ("has several of before, before_call and before_reply", "one of them"),
-            _ if self.call().is_none() && (needs_call || self.previous.is_some()) => {
+            _ if self.call().is_none()
+                && (needs_call || self.previous.is_some() || self.follows.is_some()) =>
+            {
                 ("names no call", "before_call or before_reply, such as \"app -> db: COMMIT\"")
             }
             0 if *self != Self::default() => (

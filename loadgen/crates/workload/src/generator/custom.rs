@@ -166,7 +166,7 @@ impl Clients {
             None => (
                 planned.kind,
                 standard::draw_named(
-                    &self.workload,
+                    self.feedback.keys(self.workload.keys),
                     &self.named.by_operation[&planned.kind],
                     planned.op,
                     &mut rng,

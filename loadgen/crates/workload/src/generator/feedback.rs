@@ -22,6 +22,8 @@ pub enum Control {
     Ask(Vec<OperationId>),
     /// Send the requests with these names twice.
     Duplicate(Vec<String>, Twice),
+    /// Narrow the keys of named requests to this many for the fault with this number, or no longer.
+    Narrow(usize, Option<u32>),
     /// A fault begins.
     Injected,
     /// One has ended.
@@ -76,6 +78,8 @@ struct State {
     duplicates: u64,
     /// The flows in progress: of this period, and of earlier ones.
     flows: [FlowCount; 2],
+    /// The most keys that each fault allows.
+    narrowed: BTreeMap<usize, u32>,
     active_faults: u32,
     healed: Option<Instant>,
 }
@@ -107,8 +111,9 @@ impl Feedback {
         let mut state = self.0.lock();
         match control {
             Control::Watch(period) => {
-                let State { is_paused, duplicated, duplicates, flows, active_faults, healed, .. } =
-                    std::mem::take(&mut *state);
+                let State {
+                    is_paused, duplicated, duplicates, flows, narrowed, active_faults, healed, ..
+                } = std::mem::take(&mut *state);
                 let (period, flows) = (Some(period), [FlowCount::default(), flows[0].plus(flows[1])]);
                 *state = State {
                     period,
@@ -116,11 +121,14 @@ impl Feedback {
                     duplicated,
                     duplicates,
                     flows,
+                    narrowed,
                     active_faults,
                     healed,
                     ..State::default()
                 };
             }
+            Control::Narrow(fault, Some(keys)) => _ = state.narrowed.insert(fault, keys),
+            Control::Narrow(fault, None) => _ = state.narrowed.remove(&fault),
             Control::Injected => state.active_faults += 1,
             Control::Healed => {
                 state.active_faults = state.active_faults.saturating_sub(1);
@@ -149,6 +157,11 @@ impl Feedback {
         let asked = if state.has_replaced_last { None } else { state.asked.pop_front() };
         state.has_replaced_last = asked.is_some();
         asked.map_or(if state.is_paused { Admission::Skip } else { Admission::Send }, Admission::Replace)
+    }
+
+    /// How many of so many keys the next named request may use.
+    pub(super) fn keys(&self, all: u32) -> u32 {
+        self.0.lock().narrowed.values().copied().fold(all, u32::min)
     }
 
     /// How the next request with this name is sent twice, if it is.
@@ -245,6 +258,23 @@ mod tests {
         feedback.end(feedback.begin(endpoint), &Outcome::Failed("503".into()), Duration::ZERO);
         let expected = Answers { failed: 1, error: "503".into(), ..Answers::default() };
         assert_eq!(Answers::at(&feedback.observed().unwrap().answers, endpoint), expected);
+    }
+
+    #[test]
+    fn keys_are_narrowed_until_the_last_fault_that_asks_for_it_ends() {
+        let feedback = Feedback::default();
+        let orders = [
+            Control::Narrow(1, Some(2)),
+            Control::Narrow(2, Some(5)),
+            Control::Watch(1),
+            Control::Narrow(1, None),
+            Control::Narrow(2, None),
+        ];
+        let keys = orders.map(|order| {
+            feedback.obey(order);
+            feedback.keys(9)
+        });
+        assert_eq!(keys, [2, 2, 2, 5, 9]);
     }
 
     #[test]

@@ -30,10 +30,18 @@ pub(super) struct Connection {
     pub(super) id: CallId,
     pub(super) conversation: Conversation,
     pub(super) last_used: SystemTime,
+    pub(super) last_call: Option<EndedCall>,
     /// By [`Phase`].
     streams: [Stream; 2],
     has_closed: [bool; 2],
     pub(super) fault: Option<Fault>,
+}
+
+/// A read or write that has ended.
+#[derive(Clone)]
+pub(super) struct EndedCall {
+    pub(super) name: String,
+    pub(super) at: SystemTime,
 }
 
 /// What a breakpoint does to a connection.
@@ -48,7 +56,7 @@ pub(super) struct Fault {
 impl Connection {
     pub(super) fn new(id: CallId, now: SystemTime) -> Self {
         let (conversation, streams, has_closed, fault) = Default::default();
-        Self { id, conversation, last_used: now, streams, has_closed, fault }
+        Self { id, conversation, last_used: now, last_call: None, streams, has_closed, fault }
     }
 
     pub(super) fn has_ended(&self) -> bool {

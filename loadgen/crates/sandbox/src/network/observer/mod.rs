@@ -11,13 +11,13 @@ use std::{
 };
 
 use loadgen_calls::{
-    Access, Outcome, Phase, Seen,
+    Access, MAX_GAP, Outcome, Phase, Seen,
     control::{Action, Breakpoint, CallId, Change, Command, Event},
     name,
 };
 
 pub(super) use self::connection::Output;
-use self::connection::{Connection, Fault};
+use self::connection::{Connection, EndedCall, Fault};
 use super::{
     link::{Host, Link},
     packet::{Flow, Packet, Segment},
@@ -40,6 +40,8 @@ pub(super) struct Observer {
     has_new_server: bool,
     /// By the direction of their requests.
     connections: HashMap<Flow, Connection>,
+    /// The latest from each caller to each callee, on any connection.
+    last_calls: HashMap<(u64, u64), EndedCall>,
     breakpoints: BTreeMap<usize, Armed>,
     events: Vec<Event>,
 }
@@ -77,6 +79,7 @@ impl Armed {
         };
         let is_match = self.matched < wanted.skip + self.count
             && is_in_packet
+            && wanted.follows.as_ref().is_none_or(|wanted| name::matches(wanted, &call.follows))
             && wanted.callers.contains(&connection.id.caller)
             && wanted.callees.contains(&connection.id.callee)
             // For a pattern that matched `TCP`, only what 0.1.5 saw counts.
@@ -88,8 +91,8 @@ impl Armed {
 
 impl Observer {
     pub(super) fn new(members: BTreeMap<Host, u64>, callee: Option<Host>) -> Self {
-        let (servers, connections, breakpoints, events) = Default::default();
-        Self { members, callee, servers, has_new_server: true, connections, breakpoints, events }
+        let (servers, connections, last_calls, breakpoints, events) = Default::default();
+        Self { members, callee, servers, has_new_server: true, connections, last_calls, breakpoints, events }
     }
 
     pub(super) fn add_server(&mut self, host: Host, port: u16) {
@@ -118,6 +121,10 @@ impl Observer {
             return vec![Output::Pass(link, packet)];
         };
         connection.last_used = now;
+        let ends = (id.caller, id.callee);
+        let mut last_calls = connection.last_call.iter().chain(self.last_calls.get(&ends));
+        let recent = last_calls.find(|last| now < last.at + MAX_GAP);
+        connection.conversation.follows = recent.map(|last| last.name.clone()).unwrap_or_default();
         let calls = connection.read(phase, segment, packet.data()).into_iter().map(|seen| (seen, true));
         for (seen, is_call) in calls.chain(connection.conversation.take_turn().map(|turn| (turn, false))) {
             let id = CallId { number: seen.number, ..id };
@@ -125,6 +132,11 @@ impl Observer {
             let hit = self.breakpoints.iter_mut().find_map(|(number, armed)| {
                 (can_stop && armed.hits(connection, phase, &seen)).then_some((*number, armed.action))
             });
+            if is_call && seen.outcome.is_some() && seen.call.access > Access::Session {
+                let ended = EndedCall { name: seen.call.name.clone(), at: now };
+                self.last_calls.insert(ends, ended.clone());
+                connection.last_call = Some(ended);
+            }
             if is_call && self.events.len() < MAX_EVENTS {
                 self.events.push(Event(
                     now,

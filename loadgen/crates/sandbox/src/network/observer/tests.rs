@@ -23,6 +23,7 @@ impl Bench {
             name: name.into(),
             is_exact: false,
             previous: None,
+            follows: None,
             phase,
             skip,
             skips_empty_for: Duration::from_secs(1),
@@ -123,5 +124,17 @@ fn a_delivery_counts_once_for_either_half() {
     for phase in [Phase::Request, Phase::Reply] {
         let mut bench = Bench::named("MSG jobs", phase, 1, false);
         assert_eq!([(); 2].map(|()| bench.send(1, Phase::Reply, "MSG jobs 1 0\r\n\r\n").len()), [1, 0]);
+    }
+}
+
+#[test]
+fn a_call_follows_one_that_has_just_ended_on_any_connection() {
+    for (gap, expected) in [(Duration::ZERO, &[][..]), (MAX_GAP, &[GET])] {
+        let mut bench = Bench::new(Phase::Request, 0, false);
+        bench.0.breakpoints.get_mut(&0).unwrap().breakpoint.follows = Some("GET /a".into());
+        assert_eq!(bench.send(1, Phase::Request, GET), [GET]);
+        bench.send(1, Phase::Reply, OK);
+        bench.0.last_calls.values_mut().for_each(|last| last.at -= gap);
+        assert_eq!(bench.send(2, Phase::Request, GET), expected);
     }
 }

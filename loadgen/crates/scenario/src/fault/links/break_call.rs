@@ -15,12 +15,18 @@ pub struct BreakCall {
     pub action: Action,
     /// How many calls it hits at most.
     pub count: u32,
+    /// To how many values a hold narrows the keys of named requests, so that others race with the one that is held.
+    pub keys: Option<u32>,
 }
 
 impl BreakCall {
+    /// One that hits a single call.
+    pub fn once(action: Action) -> Self {
+        Self { action, count: 1, keys: None }
+    }
+
     pub(in crate::fault) fn each() -> [Self; 4] {
-        [Action::Reset, Action::Lose, Action::Hold, Action::Reject(503)]
-            .map(|action| Self { action, count: 1 })
+        [Action::Reset, Action::Lose, Action::Hold, Action::Reject(503)].map(Self::once)
     }
 }
 
@@ -52,11 +58,16 @@ impl Definition for BreakCall {
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
-        let about = "how many such calls in a row it hits, until the heal";
+        let (about, is_hold) =
+            ("how many such calls in a row it hits, until the heal", self.action == Action::Hold);
         let mut keys =
             vec![FaultKey::field("count", &mut self.count, count(1..=1_000_000).or_omitted(1), about)];
         if let Action::Reject(code) = &mut self.action {
             keys.push(FaultKey::field("status", code, number().read(status), "503 or 429"));
+        }
+        if is_hold {
+            let about = "while it waits and holds, named requests use only this many values of `{{ key }}`";
+            keys.push(FaultKey::field("keys", &mut self.keys, count(1..=1_000_000).optional(), about));
         }
         keys
     }

@@ -17,6 +17,7 @@ impl Definition for Restart {
             heals_by_itself: true,
             ends_tenure: true,
             silences: true,
+            waits_for_calls: true,
             ..Properties::DEFAULT
         }
     }

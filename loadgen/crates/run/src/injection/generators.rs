@@ -1,4 +1,4 @@
-//! Has the load generators send requests twice, and tells them of faults.
+//! Has the load generators send requests twice or with few keys, and tells them of faults.
 
 use loadgen_client::Twice;
 use loadgen_cluster::{
@@ -30,12 +30,32 @@ impl Generators {
         }
     }
 
+    /// Narrows the keys of requests for a fault, until the result is dropped.
+    pub(super) async fn narrow(&self, fault: usize, keys: u32) -> Narrowed {
+        let _ = self.controls.send(Control::Narrow(fault, Some(keys)));
+        // Requests with other keys get out of the way.
+        sleep(REPORT_PERIOD).await;
+        Narrowed { controls: self.controls.clone(), fault }
+    }
+
     pub(super) fn effect(&self, fault: &Duplicate) -> Box<dyn Effect> {
         Box::new(Duplicating {
             generators: self.clone(),
             fault: fault.clone(),
             before: self.tally.duplicates(),
         })
+    }
+}
+
+/// See [`Generators::narrow`].
+pub(super) struct Narrowed {
+    controls: mpsc::UnboundedSender<Control>,
+    fault: usize,
+}
+
+impl Drop for Narrowed {
+    fn drop(&mut self) {
+        let _ = self.controls.send(Control::Narrow(self.fault, None));
     }
 }
 
