@@ -146,7 +146,7 @@ pub(super) struct MostCoverage {
     /// The faults of its latest proposal, with their goals.
     proposed: Vec<(Fault, Vec<GoalId>)>,
     planned: Option<cost::Planned>,
-    /// Whether that has gained less than [`RICH`].
+    /// Whether its latest proposal has gained less than [`RICH`].
     has_slowed: bool,
 }
 
