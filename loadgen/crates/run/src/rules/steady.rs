@@ -72,9 +72,12 @@ impl Rules {
         !join_all(self.checks.iter().map(|check| check.holds(&self.runner, stop))).await.contains(&false)
     }
 
-    /// Executes each check that must always hold once, unless the user has ended the run.
+    /// Executes each check that must always hold and has so far, unless the user has ended the run.
     pub(crate) async fn check_invariants(&self, stop: &Signal) {
         let due = self.checks.iter().filter(|check| check.key().2 == Modality::Always && !*stop.borrow());
+        let is_known =
+            |name: &str| self.is_violated(|rule| rule.source == Source::Check && rule.name == name);
+        let due = due.filter(|check| !is_known(check.key().1));
         join_all(due.map(|check| check.attempt(&self.runner, stop))).await;
     }
 
