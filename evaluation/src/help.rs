@@ -5,7 +5,7 @@ use clap::Command;
 /// Commands that are in none of these groups are listed under [`OTHER`].
 const GROUPS: [(&str, &[&str]); 4] = [
     ("Run tests", &["run", "hunt", "replay", "resume", "simulate", "mutants"]),
-    ("Set up a test of your own system", &["init", "try", "schema"]),
+    ("Set up a test of your own system", &["init", "try", "learn", "schema"]),
     ("Analyse results", &["report", "overlay", "check", "export"]),
     ("Find regressions", &["regress", "compare", "history"]),
 ];

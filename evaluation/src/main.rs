@@ -24,7 +24,7 @@ use evaluation_experiment::{
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
 };
-use evaluation_hunt::{self as hunt, AttemptArgs, HuntArgs, ReplayArgs};
+use evaluation_hunt::{self as hunt, AttemptArgs, HuntArgs, LearnArgs, ReplayArgs};
 use evaluation_report::{
     Made, ci, summary_json,
     terminal::{self, Detail},
@@ -71,6 +71,12 @@ Exit codes:
   1  a run failed
   2  bad usage, scenario or environment
   3  inconclusive: too few runs were made or decided";
+
+const LEARN_EXIT_CODES: &str = "\
+Exit codes:
+  0  the rules were written
+  2  bad usage, scenario or environment, or there was nothing to learn
+  3  it was interrupted";
 
 const OVERLAY_EXIT_CODES: &str = "\
 Exit codes:
@@ -145,6 +151,13 @@ enum Command {
     ///
     /// Prints each request and response. Exits with 0 if all is as expected, and with 1 if not.
     Try(TryArgs),
+    /// Learn rules for an application's data from its databases, and write them to a file.
+    ///
+    /// Runs the scenario without faults on a private copy, and proposes what held in PostgreSQL, MySQL, MariaDB or SQLite.
+    /// A second copy has to confirm each rule. --duration sets the length of both loads; by default, each write is sent
+    /// about 30 times.
+    #[command(after_help = LEARN_EXIT_CODES)]
+    Learn(Box<LearnArgs>),
     /// Print the JSON Schema of scenario files, for editors.
     Schema,
     /// Continue an experiment that was interrupted.
@@ -342,6 +355,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),
         Command::Regress(args) => regress::main(*args),
         Command::Hunt(args) => Ok(hunt::main(&args, detail)?),
+        Command::Learn(args) => Ok(hunt::learn(&args)?),
         Command::Replay(args) => Ok(hunt::replay(*args, detail)?),
         Command::Attempt(args) => {
             evaluation_experiment::child::reply(hunt::attempt(&args, RESEED).map_err(Into::into))

@@ -27,6 +27,10 @@ pub struct HuntArgs {
     /// Use the whole time, and report each distinct finding, instead of stopping at the first.
     #[arg(long, conflicts_with = "abort_on_fail")]
     pub(crate) keep_going: bool,
+    /// First learn rules from the system's databases, as `evaluation learn` does, and check those too. That is not part
+    /// of --time-limit.
+    #[arg(long)]
+    pub(crate) learn: bool,
     /// How long to shrink and repeat each finding; 0s for not at all. By default, three times as long as its trial takes
     /// on a fresh copy, and at least a minute; four times that if calls were observed.
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]

@@ -21,7 +21,7 @@ use loadgen_run::{
     Retention, RunOptions,
     cli::Reseed,
     live::DisplayMode,
-    search::{Search, Status},
+    search::{Learned, Search, Status},
 };
 use loadgen_scenario::{Fault, Scenario};
 use parking_lot::Mutex;
@@ -64,6 +64,12 @@ pub struct AttemptArgs {
     /// The rate is above that of the user's scenario.
     #[arg(long)]
     raised_rate: bool,
+    /// Go on after a rule for data is violated.
+    #[arg(long)]
+    keep_going: bool,
+    /// Learn such rules.
+    #[arg(long)]
+    learn: bool,
 }
 
 /// What a run tells its hunt before it has an outcome.
@@ -85,6 +91,7 @@ struct Parent {
     /// When the history may next be checked; `None` if it is only checked at the end, or is suspect already.
     next_check: Mutex<Option<Instant>>,
     error: Mutex<Option<HuntError>>,
+    learned: Mutex<Option<Result<Learned, String>>>,
 }
 
 impl Parent {
@@ -134,14 +141,24 @@ impl Search for Parent {
     }
 
     fn tolerates(&self, property: &Property) -> bool {
-        signature_of(property).is_some_and(|signature| {
-            let follows = |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
-            self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
-        })
+        (self.args.keep_going && property.harm.is_some())
+            || signature_of(property).is_some_and(|signature| {
+                let follows =
+                    |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
+                self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
+            })
     }
 
     fn has_raised_rate(&self) -> bool {
         self.args.raised_rate
+    }
+
+    fn learns(&self) -> bool {
+        self.args.learn
+    }
+
+    fn hear_learned(&self, learned: Result<Learned, String>) {
+        *self.learned.lock() = Some(learned);
     }
 }
 
@@ -160,7 +177,14 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     let next_check = can_peek.then(Instant::now).into();
     let written = usual.scenario.faults.iter().filter(|_| !args.ask);
     let kinds = Mutex::new(written.map(|fault| fault.kind.name()).collect());
-    let parent = Arc::new(Parent { args: args.clone(), socket, kinds, next_check, error: Mutex::default() });
+    let parent = Arc::new(Parent {
+        args: args.clone(),
+        socket,
+        kinds,
+        next_check,
+        error: Mutex::default(),
+        learned: Mutex::default(),
+    });
     // It ends with the run, whose error is in the reply.
     let listener = Arc::downgrade(&parent);
     loadgen_console::listen(Box::new(move |line| {
@@ -186,5 +210,6 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
         held.keep();
     }
     let false_alarm = can_peek && parent.next_check.lock().is_none() && outcome.findings.is_empty();
-    Ok(Outcome { false_alarm, folder: folder.file_name().unwrap_or_default().into(), ..outcome })
+    let learned = parent.learned.lock().take();
+    Ok(Outcome { false_alarm, learned, folder: folder.file_name().unwrap_or_default().into(), ..outcome })
 }

@@ -24,7 +24,16 @@ impl Search {
         {
             return false;
         }
-        let purpose = Purpose::Control(outcome.requests(), Duration::from_secs_f64(outcome.load_s));
+        // A run goes on after wrong data.
+        let until_s = |one: &&Finding| {
+            one.trial
+                .filter(|_| one.harm.is_some())
+                .and_then(|trial| outcome.trials.get(trial + 1))
+                .map_or(outcome.load_s, |next| next.began_s)
+        };
+        let load_s = failures.iter().filter(|one| one.needs_control).map(until_s).fold(0.0, f64::max);
+        let requests = outcome.requests() as f64 * (load_s / outcome.load_s).min(1.0);
+        let purpose = Purpose::Control(requests.round() as u64, Duration::from_secs_f64(load_s));
         let plan = Plan { trials: VecDeque::new(), length: Some(Duration::ZERO), ..run.plan.clone() };
         self.planner.queue.push_front((purpose, plan));
         true

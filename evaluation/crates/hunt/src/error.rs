@@ -26,8 +26,14 @@ pub enum HuntError {
     #[error("no fault is left to inject; `evaluation run` runs without faults")]
     NoFault,
     /// `--nodes` was given.
-    #[error("--nodes: a hunt only takes running nodes from node.address or --url")]
+    #[error("--nodes: this command only takes running nodes from node.address or --url")]
     ExistingNodes,
+    /// No rule for data was learned, for this reason.
+    #[error("{0}")]
+    NothingLearned(String),
+    /// This file of rules may have the user's changes.
+    #[error("{0} exists; name another file with --to, or replace it with --force")]
+    Exists(PathBuf),
     /// This file or folder cannot be written.
     #[error("{0}")]
     File(PathBuf, #[source] io::Error),

@@ -89,6 +89,7 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
         result = hunt.finish().await;
     }
     let mut summary = hunt.search.summary;
+    summary.findings.all.sort_by_key(|entry| entry.harm);
     let smallest = summary.findings.failures().find_map(|entry| entry.smallest.clone());
     summary.smallest = smallest;
     match result.and(page::write(&summary, true)) {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use evaluation_report::ci;
+use loadgen_record::properties::Harm;
 use loadgen_scenario::{Accepted, Fault};
 use serde::Serialize;
 
@@ -33,6 +34,8 @@ pub(crate) struct Entry {
     pub(crate) signature: String,
     /// What happened the first time.
     pub(crate) text: String,
+    /// What it means to users, if it violates a rule for data.
+    pub(crate) harm: Option<Harm>,
     /// How many runs had it.
     pub(crate) runs: u64,
     /// Until the first of them had ended.
@@ -144,6 +147,7 @@ impl Findings {
                 self.all.push(Entry {
                     signature: finding.signature.clone(),
                     text: finding.text.clone(),
+                    harm: finding.harm,
                     seconds,
                     accepted,
                     trial: trial.map(|trial| describe_all(trial, cluster)),

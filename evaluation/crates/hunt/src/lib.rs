@@ -16,6 +16,7 @@ mod faults;
 mod findings;
 mod growth;
 mod jobs;
+mod learn;
 mod outcome;
 mod output;
 mod page;
@@ -41,6 +42,7 @@ pub use self::{
     args::HuntArgs,
     attempt::{AttemptArgs, attempt},
     error::HuntError,
+    learn::{LearnArgs, learn},
     replay::{ReplayArgs, replay},
     strategy::{STRATEGIES, StrategyEntry},
 };
@@ -51,9 +53,20 @@ use self::{output::Conclusion, pool::Pool};
 /// # Errors
 /// If the scenario cannot be run on this machine, or the result cannot be written.
 pub fn main(args: &HuntArgs, detail: Detail) -> Result<ExitCode, HuntError> {
-    let request = args.request()?;
+    let mut request = args.request()?;
     let pool = Pool::new(&args.common.run)?;
-    let summary = pool.block_on(explore::hunt(args, request, &pool))?;
+    let summary = pool.block_on(async {
+        if args.learn
+            && let Some(rules) = learn::from_two_runs(&request.base, false, &pool).await?
+        {
+            let file = args.common.run.output.join(format!("{}-rules.toml", args.common.run.name()));
+            rules.write(&file)?;
+            loadgen_console::remark(format_args!("{}; they are in {}", rules.totals(), file.display()));
+            request.base = rules.add_to(&request.base)?;
+        }
+        pool.keeps_going.set(args.keep_going);
+        explore::hunt(args, request, &pool).await
+    })?;
     let (verdict, reason) = summary.verdict();
     let first = summary.findings.failures().next();
     let conclusion = Conclusion {

@@ -21,6 +21,7 @@ use loadgen_record::{
     properties::{Property, Source},
     trials::{State, TrialRecord},
 };
+use loadgen_run::search::Learned;
 use loadgen_scenario::{NodeResource, OutcomeKind, Target, fault::ProcessState};
 use serde::{Deserialize, Serialize};
 
@@ -87,6 +88,8 @@ pub(crate) struct Outcome {
     /// The user's own, without counter-examples.
     pub(crate) properties: Vec<Property>,
     pub(crate) absences: Absences,
+    /// The rules that it was to learn, or why there are none.
+    pub(crate) learned: Option<Result<Learned, String>>,
 }
 
 impl Outcome {

@@ -58,6 +58,7 @@ fn finding(entry: &Entry, runs: u64, out: &Path) -> Markup {
         p { b { (entry.text) } }
         ul {
             li { "In " (entry.runs) " of " (counted(runs, "run")) ", first after " (entry.seconds.round()) " s" }
+            @if let Some(harm) = entry.harm { li { "Harm: " (harm.label()) } }
             @if let Some(trial) = &entry.trial { li { "Trial: " (trial) } }
             li { "Signature: " code { (entry.signature) } }
             @if let Some(reason) = &entry.accepted { li { (mark("idle", "accepted")) " " (reason) } }

@@ -96,6 +96,10 @@ pub(crate) struct Pool {
     keep_data: bool,
     /// Whether runs leave out `node.prepare`, which may replace a program that other runs use.
     pub(crate) is_prepared: Cell<bool>,
+    /// Whether runs learn rules for data.
+    pub(crate) learns: Cell<bool>,
+    /// Whether they go on after such a rule is violated.
+    pub(crate) keeps_going: Cell<bool>,
     /// Whether the user has ended the hunt.
     pub(crate) is_interrupted: Cell<bool>,
     /// The signatures for which a run need not keep the data of its nodes.
@@ -128,6 +132,8 @@ impl Pool {
             notices: RefCell::default(),
             unusable: RefCell::default(),
             is_prepared: Cell::new(false),
+            learns: Cell::new(false),
+            keeps_going: Cell::new(false),
             is_interrupted: Cell::new(false),
             cancelled: watch::Sender::new(false),
         })
@@ -218,6 +224,9 @@ impl Pool {
         command.args(self.tolerated_after.borrow().iter().map(|entry| format!("--tolerated-after={entry}")));
         command.args(has_raised_rate.then_some("--raised-rate")).args(chooser.is_some().then_some("--ask"));
         command.args(self.peeks.get().then_some("--peek"));
+        command
+            .args(self.learns.get().then_some("--learn"))
+            .args(self.keeps_going.get().then_some("--keep-going"));
         let (near, far) = net::UnixStream::pair()?;
         near.set_nonblocking(true)?;
         let near = UnixStream::from_std(near)?;

@@ -208,7 +208,9 @@ impl Summary {
         let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",
-            (false, false) => "not checked beyond single answers; add a [check] to find lost or wrong data",
+            (false, false) => {
+                "not checked beyond single answers; hunt with --learn, or add a [check], to find lost or wrong data"
+            }
         };
         rows.extend((self.verdict().0 == Verdict::Pass).then(|| ("data", data.to_owned())));
         let [passed, unreached] =
@@ -265,6 +267,7 @@ impl fmt::Display for Summary {
             let label = if entry.accepted.is_some() { "accepted" } else { "finding" };
             row("", "")?;
             row(label, &entry.text)?;
+            entry.harm.iter().try_for_each(|harm| row("harm", harm.label()))?;
             entry.trial.iter().try_for_each(|trial| row("trial", trial))?;
             row("signature", &entry.signature)?;
             row(

@@ -4,6 +4,7 @@ mod http;
 mod leader;
 mod program;
 mod violations;
+mod writes;
 
 use std::{
     collections::BTreeMap,
@@ -25,6 +26,7 @@ use loadgen_scenario::custom::{
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
+use self::writes::{Fields, WriteLog};
 pub use self::{http::FlowRun, leader::Leaders};
 
 /// The maximum size of an answer, bytes.
@@ -232,6 +234,8 @@ pub struct CustomClient {
     folder: PathBuf,
     timeouts: Timeouts,
     secrets: Secrets,
+    /// Only for the load of client programs.
+    writes: Option<WriteLog>,
     defect: Defect,
 }
 
@@ -249,6 +253,13 @@ impl Defect {
     fn report(&self, what: String) -> Answered {
         self.0.send_modify(|first| _ = first.get_or_insert_with(|| what.clone()));
         Answered::error(Answer::Info, what)
+    }
+
+    /// Without its line, a write that was repeated would look like one that the system has doubled.
+    fn check_log(&self, written: std::io::Result<()>) {
+        if let Err(error) = written {
+            self.report(format!("a write cannot be recorded: {error}"));
+        }
     }
 }
 
@@ -295,7 +306,9 @@ impl CustomClient {
             }
         };
         let folder = options.folder.clone();
-        Ok(Self { transport, addresses, folder, timeouts, secrets: custom.secrets(), defect })
+        let is_logged = options.is_for_load && matches!(transport, Transport::Programs(_));
+        let writes = is_logged.then(|| WriteLog::open(&folder, custom.secrets())).flatten();
+        Ok(Self { transport, addresses, folder, timeouts, secrets: custom.secrets(), writes, defect })
     }
 
     /// The number of nodes.
@@ -325,6 +338,11 @@ impl CustomClient {
                 let mut answered = Box::pin(pools[node].ask(op, deadline)).await;
                 for text in answered.error.iter_mut().chain(&mut answered.transcript) {
                     *text = self.secrets.redact(text);
+                }
+                if let Some(log) = self.writes.as_ref().filter(|_| !op.value.is_null()) {
+                    let [sent, received] = [("value", &op.value), ("response", &answered.value)]
+                        .map(|(name, value)| Fields::of_json(name, value));
+                    self.defect.check_log(log.add(op, &answered, sent, received));
                 }
                 answered
             }

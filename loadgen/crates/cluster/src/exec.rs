@@ -1,6 +1,9 @@
 //! Commands inside the containers of a cluster.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use veil_types::NodeId;
 
@@ -15,6 +18,15 @@ pub struct Host {
     pub label: String,
     /// Its Compose service.
     pub service: Option<String>,
+}
+
+/// A file of a container.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FoundFile {
+    /// Where the container sees it.
+    pub path: String,
+    /// Equal for the containers that share it.
+    pub identity: PathBuf,
 }
 
 /// A command for a container.
@@ -55,6 +67,12 @@ pub trait Exec: Sync {
 
     /// The executables below a folder of a running container, relative to that folder.
     fn executables<'a>(&'a self, host: NodeId, folder: &'a str) -> DriverFuture<'a, Vec<PathBuf>>;
+
+    /// The files that a container can write to, and that begin with these bytes.
+    fn find_files<'a>(&'a self, host: NodeId, magic: &'a [u8]) -> DriverFuture<'a, Vec<FoundFile>>;
+
+    /// Copies a file of a container to this machine. Returns whether it exists.
+    fn copy_file<'a>(&'a self, host: NodeId, from: &'a str, to: &'a Path) -> DriverFuture<'a, bool>;
 
     /// Makes a service a client: it leaves [`Cluster::services`](crate::Cluster::services), so that no fault hits it,
     /// and no partition has it on one side.

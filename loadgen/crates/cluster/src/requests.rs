@@ -113,3 +113,32 @@ impl Traffic {
         cookies.into_iter().chain(rules)
     }
 }
+
+/// A request that may have changed something, with the values by which its rows can be found.
+#[derive(Debug, Clone, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Write {
+    /// Its name.
+    pub request: String,
+    /// When it ended, in seconds since the Unix epoch.
+    pub at_s: f64,
+    /// Whether it succeeded.
+    pub is_ok: bool,
+    /// The status of its response.
+    pub status: Option<u16>,
+    /// Its placeholder `key`.
+    pub key: Option<u32>,
+    /// What it has sent and received, such as `form.title` and `response.id`.
+    pub fields: std::collections::BTreeMap<String, String>,
+}
+
+impl Write {
+    /// If this file exists in [`sdk::ROOT`](crate::sdk::ROOT), clients append a line of JSON for each write.
+    pub const FILE: &str = "writes.jsonl";
+    /// Values have fewer characters than this.
+    pub const MAX_VALUE: usize = 200;
+
+    /// Whether a field is one of the response.
+    pub fn is_received(field: &str) -> bool {
+        matches!(field.split('.').next(), Some("response" | "location"))
+    }
+}

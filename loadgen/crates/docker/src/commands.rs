@@ -3,19 +3,16 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{self, Seek as _, Write as _},
-    path::PathBuf,
+    io,
+    path::{Path, PathBuf},
     sync::atomic::Ordering,
 };
 
-use bollard::{
-    container::LogOutput, errors::Error, exec::StartExecResults, models::ExecConfig,
-    query_parameters::DownloadFromContainerOptionsBuilder,
-};
+use bollard::{container::LogOutput, errors::Error, exec::StartExecResults, models::ExecConfig};
 use futures_util::StreamExt as _;
 use loadgen_cluster::{
     DriverError, DriverFuture,
-    exec::{Exec, Host, Invocation, Sink, Stream},
+    exec::{Exec, FoundFile, Host, Invocation, Sink, Stream},
 };
 use tokio::io::AsyncWriteExt as _;
 use veil_types::NodeId;
@@ -25,6 +22,7 @@ use crate::{
     container::Container,
     error::failed,
     exec::{exit_code, start},
+    files,
 };
 
 /// The engine cannot kill what it has executed. This kills the processes whose environment has `$1`, with built-in
@@ -122,17 +120,26 @@ impl Exec for ContainerCluster {
                 return Ok(Vec::new());
             }
             // An image may have neither a shell nor `ls`. The slash follows a link.
-            let from = DownloadFromContainerOptionsBuilder::default().path(&format!("{folder}/")).build();
-            let mut pieces = engine.docker.download_from_container(name, Some(from));
-            let mut archive = tempfile::tempfile().map_err(DriverError::new)?;
-            while let Some(piece) = pieces.next().await {
-                if let Err(Error::DockerResponseServerError { status_code: 404, .. }) = piece {
-                    return Ok(Vec::new());
-                }
-                let piece = piece.map_err(failed(format!("list {folder} in {name}")))?;
-                archive.write_all(&piece).map_err(DriverError::new)?;
-            }
+            let Some(archive) = files::archive(engine, name, &format!("{folder}/"), u64::MAX).await? else {
+                return Ok(Vec::new());
+            };
             list(archive).map_err(DriverError::new)
+        })
+    }
+
+    fn find_files<'a>(&'a self, host: NodeId, magic: &'a [u8]) -> DriverFuture<'a, Vec<FoundFile>> {
+        Box::pin(async move {
+            let Container { engine, name, .. } = self.container(host)?;
+            files::find(engine, name, magic).await
+        })
+    }
+
+    fn copy_file<'a>(&'a self, host: NodeId, from: &'a str, to: &'a Path) -> DriverFuture<'a, bool> {
+        Box::pin(async move {
+            let Container { engine, name, .. } = self.container(host)?;
+            let Some(archive) = files::archive(engine, name, from, u64::MAX).await? else { return Ok(false) };
+            files::extract(archive, to).map_err(|error| DriverError::new(format!("{from}: {error}")))?;
+            Ok(true)
         })
     }
 
@@ -143,8 +150,7 @@ impl Exec for ContainerCluster {
     }
 }
 
-fn list(mut archive: File) -> io::Result<Vec<PathBuf>> {
-    archive.rewind()?;
+fn list(archive: File) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in tar::Archive::new(archive).entries_with_seek()? {
         let entry = entry?;

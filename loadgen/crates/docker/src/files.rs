@@ -3,25 +3,30 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write as _},
-    path::Path,
+    io::{self, Read as _, Seek as _, Write as _},
+    path::{Path, PathBuf},
 };
 
 use bollard::{
     body_full,
+    errors::Error,
     query_parameters::{DownloadFromContainerOptionsBuilder, UploadToContainerOptionsBuilder},
 };
 use futures_util::StreamExt as _;
-use loadgen_cluster::{DriverError, error::at_path, spec::NodeSpec};
+use loadgen_cluster::{DriverError, error::at_path, exec::FoundFile, spec::NodeSpec};
 
 use crate::{
     definition::{DATA, FILES, USER},
     engine::Engine,
     error::failed,
+    storage,
 };
 
 /// The archive with the recordings of a load generator, until it is unpacked.
 const FETCHED: &str = "fetched.tar";
+/// How much of a volume is searched for a file, bytes.
+const MAX_SEARCHED: u64 = 1 << 30;
+const DATABASE_ENDINGS: [&str; 4] = [".db", ".db3", ".sqlite", ".sqlite3"];
 
 /// Sends a node its files. Its container must exist, but not run.
 pub(crate) async fn send(engine: &Engine, container: &str, spec: &NodeSpec) -> Result<(), DriverError> {
@@ -96,6 +101,73 @@ async fn download(engine: &Engine, container: &str, path: &Path) -> Result<(), D
         file.write_all(&piece).map_err(at_path(path))?;
     }
     Ok(())
+}
+
+/// A tar archive of a file or folder of a container, cut off after about `most` bytes; `None` if there is none.
+pub(crate) async fn archive(
+    engine: &Engine,
+    container: &str,
+    path: &str,
+    most: u64,
+) -> Result<Option<File>, DriverError> {
+    let from = DownloadFromContainerOptionsBuilder::default().path(path).build();
+    let mut pieces = engine.docker.download_from_container(container, Some(from));
+    let (mut archive, mut size) = (tempfile::tempfile().map_err(DriverError::new)?, 0);
+    while let Some(piece) = pieces.next().await.filter(|_| size < most) {
+        if let Err(Error::DockerResponseServerError { status_code: 404, .. }) = piece {
+            return Ok(None);
+        }
+        let piece = piece.map_err(failed(format!("read {path} in {container}")))?;
+        archive.write_all(&piece).map_err(DriverError::new)?;
+        size += piece.len() as u64;
+    }
+    archive.rewind().map_err(DriverError::new)?;
+    Ok(Some(archive))
+}
+
+/// Writes the only file of an archive.
+pub(crate) fn extract(archive: File, to: &Path) -> io::Result<()> {
+    let mut archive = tar::Archive::new(archive);
+    match archive.entries()?.next().transpose()? {
+        Some(mut entry) if entry.header().entry_type().is_file() => {
+            io::copy(&mut entry, &mut File::create(to)?).map(drop)
+        }
+        _ => Err(io::Error::other("it is not a regular file")),
+    }
+}
+
+/// The files that begin with `magic`: in the volumes of a container, and among the databases that it has changed outside of those.
+pub(crate) async fn find(
+    engine: &Engine,
+    container: &str,
+    magic: &[u8],
+) -> Result<Vec<FoundFile>, DriverError> {
+    let folders = storage::folders(engine, container).await?;
+    let mut places = Vec::from_iter(folders.into_iter().map(|folder| (folder.target, folder.path)));
+    let changes =
+        engine.docker.container_changes(container).await.map_err(failed(format!("inspect {container}")))?;
+    let changed = changes.into_iter().flatten().map(|change| change.path);
+    let changed = changed.filter(|path| DATABASE_ENDINGS.iter().any(|ending| path.ends_with(ending)));
+    places.extend(changed.map(|path| (path.clone(), format!("{container}{path}").into())));
+    let mut found = Vec::new();
+    for (place, identity) in places {
+        let Some(archive) = archive(engine, container, &place, MAX_SEARCHED).await? else { continue };
+        let mut archive = tar::Archive::new(archive);
+        // One that was cut off ends with an error.
+        for mut entry in archive.entries_with_seek().map_err(DriverError::new)?.map_while(Result::ok) {
+            let mut start = vec![0; magic.len()];
+            if entry.read_exact(&mut start).is_ok()
+                && start == magic
+                && let Ok(path) = entry.path()
+            {
+                let below =
+                    |root: &Path| PathBuf::from_iter(root.components().chain(path.components().skip(1)));
+                let path = below(Path::new(&place)).to_string_lossy().into_owned();
+                found.push(FoundFile { path, identity: below(&identity) });
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Unpacks the files of an archive, without their folders.

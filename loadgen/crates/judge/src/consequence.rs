@@ -28,7 +28,13 @@ impl Finding {
             (_, Rule::Property(Source::Log, _)) => {
                 is_down && self.cause.is_some() && self.cause == other.cause
             }
-            (_, Rule::Property(Source::Check, Modality::Eventually)) => self.rule == Rule::Steady,
+            _ if self.harm.is_some() && other.follows.is_some() => {
+                self.variant == other.follows.clone().map(Variant::Property)
+            }
+            // A run may go on after wrong data, and have an outage much later.
+            (_, Rule::Property(Source::Check, Modality::Eventually)) => {
+                self.rule == Rule::Steady && (other.harm.is_none() || other.trial == self.trial)
+            }
             // A wrong answer counts as an error of its request.
             (_, Rule::Steady) if matches!(self.rule, Rule::Property(Source::Response, _)) => {
                 other.unsteady.as_ref().is_some_and(|one| {

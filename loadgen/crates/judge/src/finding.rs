@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use loadgen_record::{
     MemberKind,
     interruption::Cause,
-    properties::{Modality, Source},
+    properties::{Harm, Modality, Source},
     text::short_line,
     trials::Unsteady,
 };
@@ -234,6 +234,10 @@ pub struct Finding {
     pub title: Option<String>,
     /// What did not work, for the rule `steady`.
     pub unsteady: Option<Unsteady>,
+    /// What it means to users, if it violates a rule for data.
+    pub harm: Option<Harm>,
+    /// The name of another such rule that the same write has violated, and that comes first.
+    pub follows: Option<String>,
 }
 
 impl Finding {
@@ -253,6 +257,8 @@ impl Finding {
             doubt: None,
             trial: None,
             unsteady: None,
+            harm: None,
+            follows: None,
             text,
         }
     }

@@ -104,6 +104,29 @@ impl Status {
     }
 }
 
+/// What the violation of a rule for data means to users, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Harm {
+    /// A write that was acknowledged is lost or doubled.
+    Acknowledged,
+    /// Other data is wrong.
+    Inconsistent,
+    /// A request that failed has left something behind.
+    Leftover,
+}
+
+impl Harm {
+    /// What it means, for people.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Acknowledged => "an acknowledged write is lost or doubled",
+            Self::Inconsistent => "data is inconsistent",
+            Self::Leftover => "a failed request has left rows behind",
+        }
+    }
+}
+
 /// A rule of the user's, with what the run has seen of it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Property {
@@ -129,6 +152,12 @@ pub struct Property {
     pub origin: Option<String>,
     /// The first counter-example, or why it is undecided.
     pub detail: Option<String>,
+    /// For a violated `[rule]`: `acknowledged`, `inconsistent` or `leftover`.
+    #[serde(default)]
+    pub harm: Option<Harm>,
+    /// For a violated `[rule]`, the name of the rule whose violation has the same cause and is the finding.
+    #[serde(default)]
+    pub follows: Option<String>,
 }
 
 impl Property {
@@ -149,6 +178,8 @@ impl Property {
             node: None,
             origin: None,
             detail: None,
+            harm: None,
+            follows: None,
         }
     }
 
@@ -181,6 +212,7 @@ impl Row for Property {
         }
         bounds.time_s("at_s", self.at_s.unwrap_or_default())?;
         bounds.text("name", &self.name, 4 * MAX_NAME)?;
+        bounds.text("follows", self.follows.as_deref().unwrap_or_default(), 4 * MAX_NAME)?;
         bounds.text("origin", self.origin.as_deref().unwrap_or_default(), 4 * MAX_NAME)?;
         bounds.text("detail", self.detail.as_deref().unwrap_or_default(), 4 * MAX_DETAIL)
     }

@@ -6,6 +6,7 @@ use loadgen_cluster::{
     Cluster,
     compose::{MissingPart, Part},
 };
+pub use loadgen_data::Learned;
 use loadgen_record::{
     calls::CallCount, file_operations::FileOperationCount, properties::Property, trials::TrialRecord,
 };
@@ -28,6 +29,14 @@ pub trait Search: Debug + Send + Sync {
 
     /// Whether the rate is above that of the user's scenario.
     fn has_raised_rate(&self) -> bool;
+
+    /// Whether the run is to learn rules from the databases of its system.
+    fn learns(&self) -> bool {
+        false
+    }
+
+    /// Takes those rules after the load, or the reason why there are none.
+    fn hear_learned(&self, _: Result<Learned, String>) {}
 }
 
 /// A system in its steady state.

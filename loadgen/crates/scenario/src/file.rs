@@ -9,7 +9,11 @@ use std::{
 use veil_env::files;
 use veil_types::text::decode_toml;
 
-use crate::{Experiment, Images, NodePrograms, Scenario, ScenarioChange, ScenarioError, shipped};
+use crate::{
+    Edit, Experiment, Images, NodePrograms, Scenario, ScenarioChange, ScenarioError,
+    document::{Section, Source},
+    shipped,
+};
 
 /// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
 const MAX_FILE: u64 = 1 << 20;
@@ -99,6 +103,33 @@ impl ScenarioText {
     /// The text itself.
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+
+    /// The changes that add the databases and rules of a file.
+    ///
+    /// # Errors
+    /// If that file cannot be read, or has anything else.
+    #[doc(hidden)]
+    pub fn add_rules(&self, path: &Path) -> Result<Vec<ScenarioChange>, ScenarioError> {
+        let text = read(File::open(path).map_err(|source| cannot(path, source))?, path)?;
+        let name = path.display().to_string();
+        let source = Source { file: &name, text: &text };
+        let parsed = source.parse()?;
+        crate::custom::data::read(&Section::root(&source, &parsed, &["database", "rule"])?, &[])?;
+        Ok(self.add_tables(&format!("--rules {name}"), text.parse().unwrap_or_default()))
+    }
+
+    /// The changes that add the entries of these tables to the scenario's tables of the same names.
+    #[doc(hidden)]
+    pub fn add_tables(&self, option: &str, tables: toml::Table) -> Vec<ScenarioChange> {
+        let own: toml::Table = self.text.parse().unwrap_or_default();
+        let merged = tables.into_iter().map(|(key, new)| {
+            let entries =
+                [own.get(&key), Some(&new)].into_iter().filter_map(|table| table?.as_table()).flatten();
+            let table = toml::Table::from_iter(entries.map(|(name, entry)| (name.clone(), entry.clone())));
+            ScenarioChange { option: option.to_owned(), key, edit: Edit::Set(table.into()) }
+        });
+        merged.collect()
     }
 
     /// Reads `[hunt]`, with some changes.

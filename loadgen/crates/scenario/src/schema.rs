@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    custom::{actions, checks, client, flow, form, logs, node, request, timeouts, workload},
+    custom::{actions, checks, client, data, flow, form, logs, node, request, timeouts, workload},
     keys::{Key, REQUIRED, Table},
     tables::{self, chaos, cluster, fault, hosts, hunt, load, pass, system},
 };
@@ -76,6 +76,8 @@ pub fn tables() -> Vec<&'static Table> {
         workload::WorkloadKeys::table(),
         checks::CheckKeys::table(),
         logs::LogKeys::table(),
+        data::DatabaseKeys::table(),
+        data::RuleKeys::table(),
         hunt::HuntKeys::table(),
         hunt::AcceptKeys::table(),
         hunt::FindingKeys::table(),

@@ -43,7 +43,9 @@ use self::{
     rows::Rows,
     transport::{Jars, Transport},
 };
-use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, violations::Violations};
+use super::{
+    Answered, ClientError, ClientOptions, Defect, Op, Turn, violations::Violations, writes::WriteLog,
+};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -82,6 +84,7 @@ pub(super) struct Http {
     /// Whether a check of the user's does.
     keeps_results: bool,
     keeps_transcript: bool,
+    writes: Option<WriteLog>,
     secrets: Secrets,
     defect: Defect,
 }
@@ -221,6 +224,7 @@ impl Http {
             is_checked,
             keeps_results: custom.keeps_results(),
             keeps_transcript: !options.is_for_load,
+            writes: options.is_for_load.then(|| WriteLog::open(&options.folder, custom.secrets())).flatten(),
             secrets: custom.secrets(),
             defect,
         })

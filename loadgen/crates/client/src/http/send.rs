@@ -21,7 +21,7 @@ use super::{
     response::{self, Judgement, describe, judge},
     trace::Trace,
 };
-use crate::{Answered, Op, Turn, Twice, shown};
+use crate::{Answered, Op, Turn, Twice, shown, writes::Fields};
 
 /// A request that was sent.
 struct Sent<'a> {
@@ -50,6 +50,18 @@ impl Sent<'_> {
 /// Whether a status is about the server's state, and not about the request.
 fn is_overload(status: u16) -> bool {
     matches!(status, 408 | 429 | 500..600)
+}
+
+/// The values of a response that may identify a row.
+fn received(reply: &mut Reply) -> Fields {
+    let is_readable = !reply.is_large() && {
+        let encoded = reply.body.clone();
+        // The rules for the response are to meet the same error.
+        reply.decompress().inspect_err(|_| reply.body = encoded).is_ok()
+    };
+    let own = reply.head.headers.get("location").and_then(|url| url.to_str().ok());
+    let location = reply.redirected.as_ref().map(|(url, _)| &**url).or(own);
+    Fields::of_response(location, if is_readable { &reply.body } else { &[] })
 }
 
 impl Http {
@@ -94,13 +106,15 @@ impl Http {
             && (sent.message.method.is_safe()
                 || request.responses.iter().all(|rule| rule.violation.is_none()));
         trace.transcript = self.keeps_transcript.then(|| vec![self.request_line(&sent)]);
-        let exchanged = if let Some(twice) = turn.twice {
-            timeout_at(deadline, Box::pin(self.exchange_twice(&sent, own, twice, reads_body, &mut trace)))
+        let log = self.writes.as_ref().filter(|_| request.may_write());
+        let keeps_body = reads_body || log.is_some();
+        let mut exchanged = if let Some(twice) = turn.twice {
+            timeout_at(deadline, Box::pin(self.exchange_twice(&sent, own, twice, keeps_body, &mut trace)))
                 .await
         } else {
             // Pinned here, so that it is neither copied nor stored twice.
             let exchanging =
-                pin!(self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace));
+                pin!(self.transport.exchange(&sent.origin, &sent.message, keeps_body, &mut trace));
             timeout_at(deadline, exchanging).await
         };
         let status = if let Ok(Ok(reply)) = &exchanged { Some(reply.head.status.as_u16()) } else { None };
@@ -110,6 +124,15 @@ impl Http {
             self.count(op.f, status, std::mem::take(&mut trace.timing));
         }
         let secrets = self.keeps_transcript.then(|| self.secrets_of(&sent, &[own]));
+        let logged = log.map(|log| {
+            let Message { target, headers, body, .. } = &*sent.message;
+            let reply = exchanged.as_mut().ok().and_then(|reply| reply.as_mut().ok());
+            Box::new((
+                log,
+                Fields::of_request(target, headers, body),
+                reply.map(|reply| received(reply)).unwrap_or_default(),
+            ))
+        });
         let (mut answered, saved) = match exchanged {
             Ok(Ok(reply)) if reply.is_large() => {
                 Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
@@ -127,6 +150,9 @@ impl Http {
             Err(_) => (Answered::error(Answer::Fail, "no connection in time"), Value::Null),
         };
         answered.status = status;
+        if let Some((log, sent, received)) = logged.map(|logged| *logged) {
+            self.defect.check_log(log.add(op, &answered, sent, received));
+        }
         let is_rejected = answered.answer != Answer::Ok && status.is_some_and(|status| !is_overload(status));
         if is_rejected && trace.has_cookies && self.transport.jars.are_implicit {
             self.counts[op.f].lock().timing.rejected_with_cookies += 1;

@@ -10,7 +10,7 @@ use crate::{Finding, Kind, Member, Observations, Rule, Variant};
 /// How much of a counter-example the text of a finding has, characters.
 const MAX_QUOTED: usize = 240;
 
-/// A finding for each property that is violated or undecided, the earliest first.
+/// A finding for each property that is violated or undecided: the most harmful first, and then the earliest.
 pub(super) fn find(run: &Observations) -> Vec<Finding> {
     let mut findings = Vec::from_iter(run.properties.iter().filter_map(|one| {
         let at_s = one.at_s.filter(|_| one.kind != Modality::Eventually);
@@ -20,7 +20,7 @@ pub(super) fn find(run: &Observations) -> Vec<Finding> {
         })
     }));
     let onset = |finding: &Finding| finding.span_s.map_or(f64::INFINITY, |span| span.0);
-    findings.sort_by(|a, b| onset(a).total_cmp(&onset(b)));
+    findings.sort_by(|a, b| a.harm.cmp(&b.harm).then(onset(a).total_cmp(&onset(b))));
     let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
     if has_rules && run.properties.is_empty() && run.is_complete {
         let text = format!("the scenario has rules, but {} is missing", Property::FILE);
@@ -64,6 +64,8 @@ fn of(is_complete: bool, panic_in: fn(&str) -> Option<String>, property: &Proper
         ),
         span_s: at_s.zip(*at_s),
 
+        harm: property.harm,
+        follows: property.follows.clone(),
         violations: property.failures,
         evidence: Vec::from_iter(property.detail.clone()),
         ..Finding::new(kind, Rule::Property(*source, property.kind), text)
@@ -73,7 +75,8 @@ fn of(is_complete: bool, panic_in: fn(&str) -> Option<String>, property: &Proper
 /// The counter-example in one line. Its middle is left out, since a program says last why it has failed.
 fn quote(property: &Property) -> String {
     let lines = property.detail.iter().flat_map(|detail| detail.lines());
-    let lines = lines.take(if property.source == Source::Log { 1 } else { usize::MAX });
+    let lines =
+        lines.take(if property.source == Source::Log || property.harm.is_some() { 1 } else { usize::MAX });
     let mut text = Vec::from_iter(Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" ").chars());
     if text.len() > MAX_QUOTED {
         text.splice(MAX_QUOTED / 2..text.len() - MAX_QUOTED / 2, " … ".chars());

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use loadgen_record::{
     excused::Excused,
     interruption::Cause,
-    properties::{Modality, Source},
+    properties::{Harm, Modality, Source},
 };
 use loadgen_scenario::{Accepted, Fault, Scenario, custom::Driving};
 use serde::{Deserialize, Serialize};
@@ -37,6 +37,8 @@ pub struct Found {
     pub is_anomaly: bool,
     /// Whether it is a `[check]` of the user's.
     pub is_check: bool,
+    /// What it means to users, if it violates a rule for data.
+    pub harm: Option<Harm>,
     /// Whether its signature names the cause, and not only a symptom.
     pub has_cause: bool,
     /// Whether the load alone could cause it, so that a fault is only blamed after a control.
@@ -74,6 +76,7 @@ impl Found {
                 .map(|one| (one.subject.clone(), Count { all: one.requests, bad: one.failed })),
             is_anomaly: matches!(found.rule, Rule::Check(_)),
             is_check: matches!(found.rule, Rule::Property(Source::Check, _)),
+            harm: found.harm,
             has_cause: found.cause.is_some(),
             needs_control: is_slowness || (is_late && found.trial > Some(0)),
             stays_in_doubt: found.doubt.as_ref().is_some_and(|doubt| doubt.reason == "own_polling"),
@@ -168,7 +171,12 @@ pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
     let Some(control) = control else { return unchecked("no control without faults was run") };
     let is_same = |one: &&&Found| failure.has_signature(&one.signature);
     if let Some(same) = control.failures.iter().find(is_same) {
-        let advice = "the load alone causes that, as when it uses up a quota";
+        let advice = match failure.harm {
+            Some(_) => {
+                "the load alone causes that, so it is a race that needs no fault, or the rule is wrong"
+            }
+            None => "the load alone causes that, as when it uses up a quota",
+        };
         return if failure.is_slowness {
             Blame::Age
         } else {

@@ -62,6 +62,9 @@ pub struct ScenarioArgs {
     /// several times.
     #[arg(long = "limit", value_name = "LIMIT", help_heading = HEADING)]
     limits: Vec<String>,
+    /// Check the rules in this file too, as `evaluation learn` writes it. They replace those of the same name.
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    rules: Option<PathBuf>,
     /// Set any key of the scenario, for instance load.timeout=1s. Can be given several times.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_set, help_heading = HEADING)]
     set: Vec<(String, String)>,
@@ -199,7 +202,8 @@ impl ScenarioArgs {
             });
         }
         let written = text.scenario(&[])?;
-        Ok([self.http.changes(&written, self.file.is_some())?, self.changes(&written)].concat())
+        let rules = self.rules.as_ref().map(|file| text.add_rules(file)).transpose()?.unwrap_or_default();
+        Ok([self.http.changes(&written, self.file.is_some())?, rules, self.changes(&written)].concat())
     }
 
     fn experiment_with(

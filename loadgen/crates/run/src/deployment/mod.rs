@@ -146,6 +146,9 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
             (Pool::assemble(&*launcher, tasks).await?, parts)
         }
     };
+    if let Some(rules) = system.rules() {
+        Box::pin(rules.before_load()).await?;
+    }
     if let Some(driver) = cluster.as_ref().and_then(|cluster| cluster.supervision()) {
         driver.take_over().await?;
     }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use loadgen_judge::excuses::{self, Excuse};
 use loadgen_record::{
     excused::Excused,
-    properties::{Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source},
+    properties::{
+        Ending, Execution, Harm, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
+    },
 };
 use loadgen_scenario::custom::Secrets;
 
@@ -65,6 +67,22 @@ impl Ledger {
             property.node = origin.node;
             property.origin = origin.name.as_ref().map(|name| head(name, MAX_NAME));
             property.detail = Some(detail);
+        }
+    }
+
+    /// Records the violation of a rule for data. One of its own replaces one that `follows` another.
+    pub(super) fn fail_rule(
+        &mut self,
+        key: Key,
+        at_s: f64,
+        harm: Harm,
+        follows: Option<String>,
+        detail: &str,
+    ) {
+        let property = self.entry(key);
+        if property.failures == 0 || (property.follows.is_some() && follows.is_none()) {
+            (property.failures, property.harm, property.follows) = (0, Some(harm), follows);
+            self.fail(key, Some(at_s), &Origin::default(), detail);
         }
     }
 

@@ -6,6 +6,7 @@ mod catalog;
 mod cause;
 mod checks;
 mod collector;
+mod data;
 mod exits;
 mod history;
 mod ledger;
@@ -18,6 +19,7 @@ mod tests;
 
 use std::{
     path::Path,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -35,12 +37,13 @@ use self::{
     catalog::Command,
     checks::Checker,
     collector::Collector,
+    data::Data,
     ledger::{Ledger, Origin},
     runner::{Runner, Signal, blocking, pause},
     schedule::Schedule,
 };
 pub(crate) use self::{history::records, runner::Site};
-use crate::progress::Step;
+use crate::{progress::Step, search::Search};
 
 /// How long `try` repeats a check.
 const TRIAL_CONVERGENCE: Duration = Duration::from_secs(10);
@@ -53,6 +56,7 @@ const LOG_DELAY: Duration = Duration::from_millis(50);
 pub(crate) struct Rules {
     runner: Runner,
     checks: Vec<Checker>,
+    data: Data,
     schedule: Option<Schedule>,
     /// Those that have a log.
     members: Vec<Origin>,
@@ -60,7 +64,11 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// Begins to collect assertions, finds the test commands, and fills in all templates once.
-    pub(crate) async fn start(site: Site, seed: u64) -> Result<Self, DriverError> {
+    pub(crate) async fn start(
+        site: Site,
+        seed: u64,
+        search: Option<&Arc<dyn Search>>,
+    ) -> Result<Self, DriverError> {
         let mut secrets = site.custom.secrets();
         // Commands inherit the environment, and may use what the scenario does not mention.
         for (name, value) in std::env::vars_os() {
@@ -97,13 +105,18 @@ impl Rules {
             Some(settings) => Some(Schedule::new(settings, &runner, seed).await?),
             None => None,
         };
-        Ok(Self { runner, checks, schedule, members })
+        Ok(Self { data: Data::new(&runner, search)?, runner, checks, schedule, members })
     }
 
     /// Runs the commands that precede the load.
     pub(crate) async fn set_up(&self) -> Result<(), DriverError> {
         let Some(schedule) = &self.schedule else { return Ok(()) };
         schedule.set_up(&self.runner).await
+    }
+
+    /// Reads the databases once the users have logged in.
+    pub(crate) async fn before_load(&self) -> Result<(), DriverError> {
+        self.data.begin(&self.runner, &watch::channel(false).1).await
     }
 
     /// Runs invariants and test commands from `start` until `load` and its faults are over.
@@ -126,6 +139,7 @@ impl Rules {
             tokio::time::sleep_until(start).await;
             tokio::join!(
                 join_all(self.checks.iter().map(|check| check.watch(&self.runner, &over))),
+                self.data.watch(&self.runner, start, &over),
                 OptionFuture::from(self.schedule.as_ref().map(|schedule| schedule.drive(
                     &self.runner,
                     &over,
@@ -149,8 +163,10 @@ impl Rules {
             let _step = Step::begin("running the last test commands");
             Box::pin(schedule.conclude(&self.runner, had_faults, stop)).await;
         }
-        let _step = (!self.checks.is_empty()).then(|| Step::begin("waiting for the checks to hold"));
-        join_all(self.checks.iter().map(|check| check.conclude(&self.runner, limit, stop))).await;
+        let _step = (!self.checks.is_empty() || !matches!(self.data, Data::Unused))
+            .then(|| Step::begin("waiting for the checks to hold"));
+        let checks = join_all(self.checks.iter().map(|check| check.conclude(&self.runner, limit, stop)));
+        tokio::join!(checks, Box::pin(self.data.conclude(&self.runner, limit, stop)));
     }
 
     /// Runs each command and each check, without a load.

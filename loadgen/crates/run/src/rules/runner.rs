@@ -199,30 +199,14 @@ impl Runner {
         let captured = Mutex::new(Captured::default());
         let sink = |stream, bytes: &[u8]| captured.lock().push(stream, bytes);
         let from_s = self.collector.now_s();
-        let check = (job.source == Source::Check).then(|| {
-            let mut checking = self.checking.lock();
-            checking.push(from_s..from_s + limit.as_secs_f64());
-            checking.len() - 1
-        });
-        let cut = async {
-            tokio::select! {
-                () = sleep(limit) => Ending::TimedOut,
-                () = raised(kill) => Ending::Stopped,
-            }
-        };
+        let check = (job.source == Source::Check).then(|| self.begin_check(limit));
         let exit = async {
             let mut launch = self.site.launch(job)?;
             let collects = self.open(job, folder.clone()).await.map_err(DriverError::new)?;
             let seen =
                 if job.host.is_some() { Path::new(sdk::MOUNT).join(id.to_string()) } else { folder.clone() };
             launch.env.extend(sdk::env(&seen, sdk::LOCAL).into_iter().filter(|_| collects));
-            match job.host.as_ref().zip(self.site.cluster.exec()) {
-                Some((host, exec)) => {
-                    let invocation = Invocation { id, words: &launch.commands[0], env: &launch.env, input };
-                    in_container(exec, host, invocation, &sink, cut).await
-                }
-                None => here(&launch, &self.site.program, input, &sink, cut).await.map_err(DriverError::new),
-            }
+            self.execute(job, (id, &launch), input, &sink, (limit, kill)).await
         };
         let exit = Box::pin(exit).await.unwrap_or_else(|error: DriverError| {
             sink(Stream::Err, error.to_string().as_bytes());
@@ -256,6 +240,61 @@ impl Runner {
             (execution, text(&stdout))
         })
         .await
+    }
+
+    /// Executes a job with further words, and passes its output on. Nothing is recorded.
+    pub(super) async fn stream(
+        &self,
+        job: &Job,
+        words: &[String],
+        input: &[u8],
+        sink: Sink<'_>,
+        (limit, kill): (Duration, &Signal),
+        makes_calls: bool,
+    ) -> Result<i32, DriverError> {
+        let (id, mut launch) = (self.invocations.fetch_add(1, Ordering::Relaxed), self.site.launch(job)?);
+        launch.commands[0].extend_from_slice(words);
+        let check = makes_calls.then(|| self.begin_check(limit));
+        let exit = Box::pin(self.execute(job, (id, &launch), input, sink, (limit, kill))).await;
+        if let Some(place) = check {
+            self.checking.lock()[place].end = self.collector.now_s();
+        }
+        exit?.map_err(|ending| match ending {
+            Ending::TimedOut => {
+                DriverError::new(format!("the client of {} did not end within {limit:?}", job.name))
+            }
+            _ => DriverError::new(format!("the client of {} was killed", job.name)),
+        })
+    }
+
+    /// Returns the place of its time span.
+    fn begin_check(&self, limit: Duration) -> usize {
+        let (from_s, mut checking) = (self.collector.now_s(), self.checking.lock());
+        checking.push(from_s..from_s + limit.as_secs_f64());
+        checking.len() - 1
+    }
+
+    async fn execute(
+        &self,
+        job: &Job,
+        (id, launch): (u64, &Launch),
+        input: &[u8],
+        sink: Sink<'_>,
+        (limit, kill): (Duration, &Signal),
+    ) -> Result<Exit, DriverError> {
+        let cut = async {
+            tokio::select! {
+                () = sleep(limit) => Ending::TimedOut,
+                () = raised(kill) => Ending::Stopped,
+            }
+        };
+        match job.host.as_ref().zip(self.site.cluster.exec()) {
+            Some((host, exec)) => {
+                let invocation = Invocation { id, words: &launch.commands[0], env: &launch.env, input };
+                in_container(exec, host, invocation, sink, cut).await
+            }
+            None => here(launch, &self.site.program, input, sink, cut).await.map_err(DriverError::new),
+        }
     }
 
     /// Creates the folder for the assertions of an execution, unless these are not collected.

@@ -6,6 +6,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use loadgen_data::Patience;
 use loadgen_judge::excuses::Hit;
 use loadgen_record::{
     properties::{Ending, Modality, Property, Source},
@@ -100,6 +101,11 @@ impl Rules {
             let waits = due.map(|check| self.until_holds(check, limit, requests_work, &pause_load, stop));
             found.extend(join_all(waits).await.into_iter().filter_map(Result::err));
         }
+        if round.is_some() {
+            let patience =
+                Patience { rows: limit, errors: if requests_work { limit } else { Duration::ZERO } };
+            found.extend(Box::pin(self.data.at_rest(&self.runner, patience, &pause_load, stop)).await.err());
+        }
         found
     }
 
@@ -108,7 +114,8 @@ impl Rules {
         let mut commands = self.schedule.iter().flat_map(|schedule| &schedule.commands);
         commands.any(|one| one.role == Role::Eventually)
             || (self.round().is_none()
-                && self.checks.iter().any(|check| check.key().2 == Modality::Eventually))
+                && (!self.runner.site.custom.data_rules.is_empty()
+                    || self.checks.iter().any(|check| check.key().2 == Modality::Eventually)))
     }
 
     /// The longest time that a test command has taken to succeed, s.

@@ -11,7 +11,7 @@ use crate::{
     keys::{format::*, table},
 };
 
-const MAX_CHECKS: usize = 64;
+pub(super) const MAX_CHECKS: usize = 64;
 const MAX_NAME: usize = 100;
 
 table! {
@@ -75,7 +75,11 @@ fn codes(list: &Item) -> Result<Vec<u32>, Invalid> {
 }
 
 /// The entries of a table of rules with their names, sorted as in a copy of the scenario.
-pub(super) fn by_name<'a>(table: &Item<'a>, expected: &str) -> Result<Vec<(String, Item<'a>)>, Invalid> {
+pub(super) fn by_name<'a>(
+    table: &Item<'a>,
+    expected: &str,
+    most: usize,
+) -> Result<Vec<(String, Item<'a>)>, Invalid> {
     let mut all = Vec::new();
     for item in table.entries(expected)? {
         let name = item.name_in(table).to_owned();
@@ -84,8 +88,8 @@ pub(super) fn by_name<'a>(table: &Item<'a>, expected: &str) -> Result<Vec<(Strin
         }
         all.push((name, item));
     }
-    if all.len() > MAX_CHECKS {
-        return Err(table.invalid(format!("has {} entries", all.len()), format!("at most {MAX_CHECKS}")));
+    if all.len() > most {
+        return Err(table.invalid(format!("has {} entries", all.len()), format!("at most {most}")));
     }
     all.sort_by(|a, b| a.0.cmp(&b.0));
     Ok(all)
@@ -93,7 +97,7 @@ pub(super) fn by_name<'a>(table: &Item<'a>, expected: &str) -> Result<Vec<(Strin
 
 pub(super) fn read(root: &Section) -> Result<Vec<Check>, Invalid> {
     let Some(table) = root.get("check") else { return Ok(Vec::new()) };
-    let entries = by_name(&table, "a table for each check, such as [check.balances]")?;
+    let entries = by_name(&table, "a table for each check, such as [check.balances]", MAX_CHECKS)?;
     let checks = entries.into_iter().map(|(name, item)| {
         let keys = CheckKeys::of(&item)?;
         Ok(Check {

@@ -33,6 +33,7 @@ impl Custom {
         !matches!(self.client.driving, Driving::Http(_))
             || self.commands.is_some()
             || self.checks.iter().any(|check| check.service.is_none())
+            || self.databases.iter().any(|one| one.service.is_none() && !one.command.is_empty())
             || !self.node.actions.is_empty()
             || matches!(self.node.ready, Probe::Command(_))
     }
@@ -42,6 +43,13 @@ impl Custom {
     pub fn egress(&self) -> Egress {
         let stated = self.node.compose.as_ref().map(|read| read.egress);
         self.node.source.project().and(Egress::imposed().or(stated)).unwrap_or_default()
+    }
+
+    /// Whether its Compose project writes to the originals of bind mounts and external volumes.
+    #[doc(hidden)]
+    pub fn shares_data(&self) -> bool {
+        self.node.source.project().is_some()
+            && self.node.compose.as_ref().is_none_or(|read| read.external == External::Shared)
     }
 
     /// The warning about egress, for a command that does not show those of its runs.

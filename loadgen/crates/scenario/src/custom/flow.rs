@@ -30,6 +30,8 @@ table! {
         think: Think = either(text(), list(text())).read(think).or("0s");
         /// its relative frequency
         weight: u32 = count(0..=1_000_000).or(1);
+        /// the share of its users who leave it early, before or after a request that writes
+        abandon: f64 = number().read(|item| item.share("a share from 0 to 1")).or_value(0.0).by_default("0");
         /// each user goes through it once, before the load: a login
         once: bool = flag().or(false);
         /// templates that are filled in when it starts, as placeholders for all its steps
@@ -75,6 +77,12 @@ pub struct Flow {
     pub steps: Vec<FlowStep>,
     /// Its default weight.
     pub weight: u32,
+    /// The share of its users who leave it early.
+    #[doc(hidden)]
+    pub abandon: f64,
+    /// Before which steps they can.
+    #[doc(hidden)]
+    pub exits: Vec<usize>,
     /// Whether it precedes the load, instead of being part of it.
     pub is_once: bool,
     /// The placeholders that its steps share.
@@ -223,7 +231,7 @@ impl Flow {
             return Err(list.invalid(format!("has {} steps", steps.len()), format!("1 to {MAX_STEPS}")));
         }
         let (foreign, why): (&[&str], _) = match is_once {
-            true => (&["weight", "think", "keep", "new_visitor"], "cannot be combined with once"),
+            true => (&["weight", "think", "keep", "new_visitor", "abandon"], "cannot be combined with once"),
             false => (&["again_on", "again_after"], "is for the flow with once = true"),
         };
         if let Some(item) = foreign.iter().find_map(|key| keys.get(key)) {
@@ -234,7 +242,11 @@ impl Flow {
             name if saved.contains(&name) => Ok(name.to_owned()),
             name => Err(item.invalid(format!("no step saves {name}"), "the name of a saved value")),
         };
+        let writes = |index: usize| requests[steps[index].request].may_write();
+        let exits = (1..steps.len()).filter(|index| writes(index - 1) || writes(*index)).collect();
         Ok(Self {
+            abandon: keys.abandon()?,
+            exits,
             keep: keys.keep().map(|list| list.one_or_more().iter().map(kept).collect()).transpose()?,
             steps,
             weight: keys.weight()?,

@@ -9,7 +9,7 @@ use regex_automata::{
     util::syntax,
 };
 
-use super::checks::by_name;
+use super::checks::{MAX_CHECKS, by_name};
 use crate::{
     document::{Invalid, Item, Section},
     keys::{format::*, table},
@@ -101,7 +101,7 @@ impl fmt::Debug for Pattern {
 }
 
 fn named_patterns(table: &Item) -> Result<Vec<(String, Pattern)>, Invalid> {
-    let entries = by_name(table, "a table such as { corruption = 'checksum mismatch' }")?;
+    let entries = by_name(table, "a table such as { corruption = 'checksum mismatch' }", MAX_CHECKS)?;
     entries.into_iter().map(|(name, item)| Ok((name, Pattern::read(&item)?))).collect()
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod checks;
 pub(crate) mod client;
 mod commands;
 mod compose;
+pub(crate) mod data;
 mod encoding;
 mod extract;
 pub(crate) mod flow;
@@ -35,6 +36,7 @@ pub use self::{
     actions::ActionCommand,
     checks::Check,
     commands::Commands,
+    data::{DataRule, Database, Engine, MAX_RULES, RequestField, RuleKind},
     extract::css,
     flow::{Flow, FlowStep, Otherwise, Repeat},
     form::{Form, Upload},
@@ -62,7 +64,7 @@ use crate::{
 /// What it takes to know the leader.
 pub(crate) const NEEDS_STATUS: &str = "client.status = true, or a template client.http.status";
 /// The tables that are written as they were read.
-const VERBATIM: [&str; 6] = ["node", "client", "workload", "vars", "check", "logs"];
+const VERBATIM: [&str; 8] = ["node", "client", "workload", "vars", "check", "logs", "database", "rule"];
 
 /// The description of a system under test. Running it starts the programs that it names.
 #[derive(Debug, Clone, PartialEq)]
@@ -82,6 +84,12 @@ pub struct Custom {
     /// The user's own checks.
     #[doc(hidden)]
     pub checks: Vec<Check>,
+    /// The databases that rules read.
+    #[doc(hidden)]
+    pub databases: Vec<Database>,
+    /// The rules for their data.
+    #[doc(hidden)]
+    pub data_rules: Vec<DataRule>,
     /// What no member may log.
     #[doc(hidden)]
     pub logs: LogRules,
@@ -179,6 +187,7 @@ impl Custom {
     pub fn has_rules(&self) -> bool {
         self.commands.is_some()
             || !self.checks.is_empty()
+            || !self.data_rules.is_empty()
             || !self.logs.patterns.is_empty()
             || !self.judged_operations().is_empty()
     }
@@ -275,13 +284,17 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         table.retain(|key, _| workload::is_verbatim(workload.model, key));
         verbatim.extend((!table.is_empty()).then(|| ("workload".to_owned(), table.into())));
     }
+    let checks = checks::read(root)?;
+    let (databases, data_rules) = data::read(root, &checks)?;
     Ok(Some(Box::new(Custom {
         folder,
         node,
         client,
         workload,
         commands,
-        checks: checks::read(root)?,
+        checks,
+        databases,
+        data_rules,
         logs: LogRules::read(root)?,
         collects_assertions: keys.assertions()?,
         verbatim,

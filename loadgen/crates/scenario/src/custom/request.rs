@@ -306,6 +306,12 @@ pub(super) fn expectation(item: &Item) -> Result<Expectation, Invalid> {
 }
 
 impl Request {
+    /// Whether its method is one that changes something.
+    #[doc(hidden)]
+    pub fn may_write(&self) -> bool {
+        !matches!(&*self.method, "GET" | "HEAD" | "OPTIONS")
+    }
+
     pub(super) fn read(
         item: &Item,
         ports: &[(String, Option<u16>)],

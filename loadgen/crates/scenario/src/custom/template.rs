@@ -126,6 +126,12 @@ impl Template {
             .render(&Json::Null)
     }
 
+    /// The template that stands for exactly this text.
+    #[doc(hidden)]
+    pub fn literal(text: &str) -> Self {
+        Self::compile(Place::Text, "a text", &Self::escape(text)).expect("it has no placeholder")
+    }
+
     /// A template that renders as exactly this text.
     #[doc(hidden)]
     pub fn escape(text: &str) -> String {

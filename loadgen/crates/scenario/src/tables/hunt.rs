@@ -107,10 +107,20 @@ pub(super) fn read(root: &Section, text: &str, cluster: &Cluster) -> Result<Hunt
     let keys = HuntKeys::within(root, "hunt")?;
     let list = keys.accept().map(|list| list.array("[[hunt.accept]], in double brackets")).transpose()?;
     let written: Table = text.parse().unwrap_or_default();
+    let mut accept: Vec<_> =
+        list.iter().flatten().map(|item| accepted(item, cluster)).collect::<Result<_, _>>()?;
+    for rule in cluster.custom.iter().flat_map(|custom| &custom.data_rules) {
+        let own = rule.accept.clone().map(|reason| Accepted {
+            signature: rule.signature(),
+            reason,
+            faults: Vec::new(),
+        });
+        accept.extend(own.filter(|own| !accept.contains(own)));
+    }
     Ok(HuntSettings {
         vars: keys.vars().map(|table| vars(&table, &written)).transpose()?.unwrap_or_default(),
         finding: keys.finding().as_ref().map(finding).transpose()?,
-        accept: list.iter().flatten().map(|item| accepted(item, cluster)).collect::<Result<_, _>>()?,
+        accept,
         written,
     })
 }

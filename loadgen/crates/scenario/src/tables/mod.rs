@@ -54,6 +54,10 @@ table! {
         check = map(subtable("check"));
         /// what its members must not log
         logs = subtable("logs");
+        /// the databases that `rule` and `learn` read, by name
+        database = map(subtable("database"));
+        /// [rules for their data](../testing/learned-rules.md#the-file), by name
+        rule = map(subtable("rule"));
         /// settings for [`hunt`](../testing/hunt.md), which single runs ignore
         hunt = subtable("hunt");
     }

@@ -27,6 +27,8 @@ pub(super) struct Flows {
     part: Part,
     /// How many requests have got a number.
     numbered: AtomicU64,
+    /// How often each was abandoned.
+    abandoned: Mutex<BTreeMap<OperationId, usize>>,
     /// The users who are in no flow, the longest idle first. In a closed loop, each user takes turns alone.
     idle: Option<Mutex<VecDeque<u32>>>,
     /// For whole flows: with the time of their requests, and with that on the clock.
@@ -60,7 +62,15 @@ impl Flows {
         let all = BTreeMap::from_iter(
             loads.map(|(id, load)| (id, (custom.client.flows[names.of(id)].clone(), load.steps))),
         );
-        Self { all, part, numbered: AtomicU64::new(0), idle: idle.map(Mutex::new), recorders, times }
+        Self {
+            all,
+            part,
+            numbered: AtomicU64::new(0),
+            abandoned: Mutex::default(),
+            idle: idle.map(Mutex::new),
+            recorders,
+            times,
+        }
     }
 
     /// A number for a request, which no other generator uses. That of its arrival is not enough for a whole flow.
@@ -106,6 +116,19 @@ impl Flows {
         outcome
     }
 
+    /// Before which step a user leaves a flow. The exits take turns, so that a short load has them all.
+    fn exit(&self, planned: Scheduled, flow: &Flow) -> Option<usize> {
+        if flow.exits.is_empty()
+            || !ChaCha8Rng::seed_from_u64(planned.draw.rotate_left(32)).random_bool(flow.abandon)
+        {
+            return None;
+        }
+        let mut abandoned = self.abandoned.lock();
+        let turn = abandoned.entry(planned.kind).or_insert(planned.draw as usize % flow.exits.len());
+        *turn += 1;
+        Some(flow.exits[*turn % flow.exits.len()])
+    }
+
     async fn take_steps(&self, planned: Scheduled, clients: &Clients, requests: &Recorder) -> OutcomeKind {
         let Times { start, timeout, last_step, last_answer, .. } = self.times;
         let since_start = |at: Instant| (at - start).as_nanos() as i64;
@@ -120,7 +143,8 @@ impl Flows {
             .for_each(|one| one.invoke(prepared.record(since_start(due), since_start(sent))));
         let (mut latency, mut last_at) = (Duration::ZERO, None);
         let mut outcome = Outcome::Ok(Reply::Done);
-        while let Some(next) = run.next_step() {
+        let exit = self.exit(planned, flow);
+        while let Some(next) = run.next_step().filter(|next| exit.is_none_or(|exit| next.index < exit)) {
             if last_at.is_some() {
                 let think = rng.random_range(next.pause[0]..=next.pause[1]);
                 // The run cuts it off, so its record has no end.

@@ -200,7 +200,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
     let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
     let custom = &*custom;
     let probe = probe(custom, &options.scenario);
-    let seed = options.scenario.seed;
+    let (seed, search) = (options.scenario.seed, options.search.as_ref());
     let options = ClientOptions {
         program: options.program.clone(),
         folder: run.join("nodes"),
@@ -232,7 +232,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
         program: options.program.clone(),
         folder: run.to_owned(),
     };
-    let rules = Rules::start(site, seed).await?;
+    let rules = Rules::start(site, seed, search).await?;
     attached.operator.get_or_init(|| Arc::new(operator)).check()?;
     let client = connect()?;
     client

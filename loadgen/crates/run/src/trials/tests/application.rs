@@ -344,6 +344,18 @@ impl Exec for Application {
         Box::pin(ready(Ok(Vec::new())))
     }
 
+    fn find_files<'a>(
+        &'a self,
+        _: NodeId,
+        _: &'a [u8],
+    ) -> DriverFuture<'a, Vec<loadgen_cluster::exec::FoundFile>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn copy_file<'a>(&'a self, _: NodeId, _: &'a str, _: &'a std::path::Path) -> DriverFuture<'a, bool> {
+        Box::pin(async { Ok(false) })
+    }
+
     fn exempt(&self, _: NodeId) {}
 }
 

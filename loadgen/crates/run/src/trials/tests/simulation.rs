@@ -113,7 +113,7 @@ async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<
         program: PathBuf::new(),
         folder: folder.to_owned(),
     };
-    let rules = Arc::new(Rules::start(site, scenario.seed).await.unwrap());
+    let rules = Arc::new(Rules::start(site, scenario.seed, None).await.unwrap());
     // A run's set-up waits while a node answers 503.
     let set_up = Duration::from_secs_f64(script.start);
     sleep(set_up).await;

@@ -321,9 +321,13 @@ impl Custom {
         let marked = marked.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
         let mut redactor = Redactor { names: Names { marked }, ..Redactor::default() };
         // What `[node]` spells out belongs to nodes that only exist for this run.
-        for (name, literals) in
-            [("node", self.node.is_running()), ("client", true), ("workload", true), ("check", true)]
-        {
+        for (name, literals) in [
+            ("node", self.node.is_running()),
+            ("client", true),
+            ("workload", true),
+            ("check", true),
+            ("database", true),
+        ] {
             tables
                 .get_mut(name)
                 .into_iter()

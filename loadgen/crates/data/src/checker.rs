@@ -1,0 +1,292 @@
+//! Checks rules at rest. Wrong rows are reported once and then remembered, so that a run can go on with the same data.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    io,
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use loadgen_scenario::custom::{DataRule, Database, RuleKind};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    Access, DataError, Result, Row,
+    client::{Client, cells},
+    sql::{Sql, subquery},
+    violations::{Sent, Violation, Wrong, Wrongs, describe, group},
+    writes::Writes,
+};
+
+/// How many rows may violate a learned rule before the load.
+const MAX_BEFORE: usize = 20_000;
+/// How many new rows of a rule one check reads.
+const MAX_NEW: usize = 1000;
+/// For how long a duplicate has to stay.
+const DUPLICATE_PATIENCE: Duration = Duration::from_secs(5);
+/// For how long further rows of a reported rule have to stay.
+const KNOWN_PATIENCE: Duration = Duration::from_secs(2);
+/// The shortest and the longest pause between two checks.
+const PAUSES: [Duration; 2] = [Duration::from_millis(150), Duration::from_secs(2)];
+
+/// How long to wait for a system.
+#[derive(Debug, Clone, Copy)]
+pub struct Patience {
+    /// For wrong rows to go away.
+    pub rows: Duration,
+    /// For a database to answer.
+    pub errors: Duration,
+}
+
+/// The rules of a run.
+pub struct Checker {
+    databases: Vec<Database>,
+    rules: Vec<DataRule>,
+    writes: Writes,
+    /// For each rule, the wrong rows that were there before the load, or have been reported.
+    remembered: Vec<HashSet<String>>,
+    /// The rules that have been reported as findings of their own.
+    reported: BTreeSet<usize>,
+    /// When the load began.
+    began: (Instant, SystemTime),
+}
+
+impl Checker {
+    /// Asks the clients to log their writes into `folder`.
+    ///
+    /// # Errors
+    /// If that file cannot be created.
+    pub fn new(databases: &[Database], rules: &[DataRule], folder: &Path) -> io::Result<Self> {
+        Ok(Self::with(databases.to_vec(), rules.to_vec(), Writes::create(folder, Some(rules))?))
+    }
+
+    pub(crate) fn with(databases: Vec<Database>, rules: Vec<DataRule>, writes: Writes) -> Self {
+        let remembered = vec![HashSet::new(); rules.len()];
+        Self {
+            databases,
+            rules,
+            writes,
+            remembered,
+            reported: BTreeSet::new(),
+            began: (Instant::now(), SystemTime::now()),
+        }
+    }
+
+    /// Remembers the rows that violate learned rules before the load.
+    ///
+    /// # Errors
+    /// If a database cannot be read, a query fails, or too many rows violate a rule.
+    pub async fn begin(&mut self, access: &dyn Access) -> Result<()> {
+        for (index, rows) in self.examine(access, MAX_BEFORE + 1).await? {
+            let DataRule { name, support, .. } = &self.rules[index];
+            if support.is_some() && rows.len() > MAX_BEFORE {
+                let reason = format!(
+                    "more than {MAX_BEFORE} rows violate it before the load; narrow or remove the rule"
+                );
+                return Err(DataError::Rule { name: name.clone(), reason });
+            }
+            self.remembered[index].extend(rows.into_iter().filter(|_| support.is_some()).map(|row| row.text));
+        }
+        Ok(())
+    }
+
+    /// Says when the load begins.
+    pub fn set_start(&mut self, start: Instant) {
+        let now = Instant::now();
+        self.began = (
+            start,
+            SystemTime::now() + start.saturating_duration_since(now) - now.saturating_duration_since(start),
+        );
+    }
+
+    /// When the load began.
+    pub fn start(&self) -> Instant {
+        self.began.0
+    }
+
+    /// The rules whose queries work, and return few enough rows to be remembered.
+    pub(crate) async fn usable(mut self, access: &dyn Access) -> Result<Vec<DataRule>> {
+        loop {
+            match self.begin(access).await {
+                Ok(()) => return Ok(self.rules),
+                Err(DataError::Rule { name, .. }) => {
+                    self.rules.retain(|rule| rule.name != name);
+                    self.remembered = vec![HashSet::new(); self.rules.len()];
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// The wrong rows that are not remembered, with one call to each database.
+    async fn examine(&mut self, access: &dyn Access, most: usize) -> Result<Wrongs> {
+        // Before the queries, so that each acknowledged write has had its chance.
+        self.writes.update()?;
+        let mut wrongs = Wrongs::new();
+        for database in &self.databases {
+            let client = Client { access, database };
+            let own = self.rules.iter().enumerate().filter(|(_, rule)| rule.database == database.label);
+            let own = Vec::from_iter(own.map(|(index, rule)| (index, Sent::new(rule, &self.writes.all))));
+            let queries = Vec::from_iter(own.iter().map(|(index, sent)| {
+                query(client.sql(), &self.rules[*index], sent, self.remembered[*index].len() + most)
+            }));
+            let mut results = vec![(Vec::new(), Vec::<Row>::new()); own.len()];
+            if !own.is_empty() {
+                let read = client.stream(&queries, |line| {
+                    let (header, rows) = &mut results[line.query];
+                    header.extend_from_slice(&line.header[header.len()..]);
+                    rows.push(cells(database.engine, line.bytes));
+                });
+                read.await.map_err(|error| match error {
+                    DataError::Query { index, reason, .. } => {
+                        DataError::Rule { name: self.rules[own[index].0].name.clone(), reason }
+                    }
+                    other => other,
+                })?;
+            }
+            for ((index, sent), (header, rows)) in own.iter().zip(results) {
+                let mut new = sent.wrong(&header, &rows);
+                new.retain(|row| !self.remembered[*index].contains(&row.text));
+                wrongs.extend((!new.is_empty()).then_some((*index, new)));
+            }
+        }
+        Ok(wrongs)
+    }
+
+    /// Waits until all rules hold, and reports the violations that stay. `pause_load` is called once there is reason to wait.
+    /// Returns whether the wait has come to its end, instead of being stopped.
+    ///
+    /// # Errors
+    /// If a database has not answered in time.
+    pub async fn at_rest(
+        &mut self,
+        access: &dyn Access,
+        patience: Patience,
+        pause_load: &dyn Fn(),
+        report: &mut dyn FnMut(Violation),
+    ) -> Result<bool> {
+        let mut waiting = Waiting::new(Instant::now());
+        loop {
+            let asked = Instant::now();
+            match self.examine(access, MAX_NEW).await {
+                _ if access.is_stopped() => return Ok(false),
+                Ok(mut wrongs) => {
+                    waiting.note(&wrongs, asked);
+                    self.report_due(&mut wrongs, &waiting, asked, patience.rows, report);
+                    // Work in the background may keep some row or other in progress.
+                    let only_flickers = asked - waiting.began > patience.rows
+                        && waiting.older(&wrongs, asked, KNOWN_PATIENCE).is_empty();
+                    if wrongs.is_empty() || only_flickers {
+                        return Ok(true);
+                    }
+                }
+                Err(error) if asked - waiting.answered >= patience.errors => return Err(error),
+                Err(_) => {}
+            }
+            pause_load();
+            sleep((waiting.began.elapsed() / 4).clamp(PAUSES[0], PAUSES[1])).await;
+        }
+    }
+
+    /// Reports and removes the rows that have stayed for long enough.
+    fn report_due(
+        &mut self,
+        wrongs: &mut Wrongs,
+        waiting: &Waiting,
+        now: Instant,
+        limit: Duration,
+        report: &mut dyn FnMut(Violation),
+    ) {
+        let lasting = waiting.older(wrongs, now, KNOWN_PATIENCE.min(limit));
+        for group in group(&self.rules, &lasting) {
+            let (first, is_known) = (group[0], self.reported.contains(&group[0]));
+            // While a backlog drains, rows that are late may yet be put right.
+            let is_due = |row: &&Wrong| match waiting.since[&(first, row.text.clone())] {
+                _ if is_known => true,
+                since if row.is_duplicate => now - since >= DUPLICATE_PATIENCE.min(limit),
+                since => now - since.max(waiting.progressed) >= limit,
+            };
+            let Some(since) = lasting[&first]
+                .iter()
+                .filter(is_due)
+                .map(|row| waiting.since[&(first, row.text.clone())])
+                .min()
+            else {
+                continue;
+            };
+            if self.reported.insert(first) {
+                let began_s =
+                    self.began.1.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+                let at_s = (since - self.began.0).as_secs_f64();
+                describe(&self.rules, &lasting, &group, &self.writes.all, began_s, at_s)
+                    .into_iter()
+                    .for_each(&mut *report);
+            }
+            for rule in group {
+                self.remembered[rule].extend(lasting[&rule].iter().map(|row| row.text.clone()));
+            }
+        }
+        wrongs.retain(|rule, rows| {
+            rows.retain(|row| !self.remembered[*rule].contains(&row.text));
+            !rows.is_empty()
+        });
+    }
+}
+
+/// The course of one wait.
+struct Waiting {
+    began: Instant,
+    /// When the databases last answered.
+    answered: Instant,
+    /// Since when each row has been wrong, by its rule.
+    since: HashMap<(usize, String), Instant>,
+    /// When a row of the first check was last put right.
+    progressed: Instant,
+    /// When that check began.
+    first: Option<Instant>,
+}
+
+impl Waiting {
+    fn new(began: Instant) -> Self {
+        Self { began, answered: began, since: HashMap::new(), progressed: began, first: None }
+    }
+
+    fn note(&mut self, wrongs: &Wrongs, now: Instant) {
+        let (mut earlier, first) = (std::mem::take(&mut self.since), *self.first.get_or_insert(now));
+        for key in wrongs.iter().flat_map(|(rule, rows)| rows.iter().map(|row| (*rule, row.text.clone()))) {
+            let since = earlier.remove(&key).unwrap_or(now);
+            self.since.entry(key).or_insert(since);
+        }
+        if earlier.values().any(|since| *since == first) {
+            self.progressed = now;
+        }
+        self.answered = now;
+    }
+
+    /// The rows that have been wrong for at least this long.
+    fn older(&self, wrongs: &Wrongs, now: Instant, age: Duration) -> Wrongs {
+        let older = wrongs.iter().map(|(rule, rows)| {
+            (
+                *rule,
+                Vec::from_iter(
+                    rows.iter().filter(|row| now - self.since[&(*rule, row.text.clone())] >= age).cloned(),
+                ),
+            )
+        });
+        older.filter(|(_, rows)| !rows.is_empty()).collect()
+    }
+}
+
+fn query(sql: Sql, rule: &DataRule, sent: &Sent, most: usize) -> String {
+    let rows = subquery(&rule.query);
+    if rule.kind != RuleKind::Acknowledged {
+        return format!("SELECT * FROM {rows} LIMIT {most}");
+    }
+    let values =
+        Vec::from_iter(sent.latest().into_iter().map(|value| sql.value(value)).chain(["NULL".to_owned()]));
+    format!(
+        "SELECT * FROM {rows} WHERE {} IN ({})",
+        sql.text(&format!("q.{}", sql.name("value"))),
+        values.join(", ")
+    )
+}

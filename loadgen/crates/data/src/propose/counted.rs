@@ -1,0 +1,234 @@
+//! A column changes as the count or the sum of other rows does.
+//!
+//! The queries return the difference between the two. What differs before the load is remembered, so they hold no values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use loadgen_scenario::custom::{DataRule, RuleKind};
+
+use super::{
+    Context, Draft, MIN_ROWS,
+    links::Link,
+    names::{is_word_for, words},
+    states::{Facts, Subset, is_time},
+};
+use crate::{Row, catalog::Type, sql::where_all};
+
+/// Sums that differ by less are equal.
+const TOLERANCE: f64 = 1e-6;
+/// How many rows must have changed for their sum to stay the same not by chance.
+const MIN_MOVED: usize = 4;
+
+/// By how much something has changed for each parent, by its key.
+type Deltas<'a> = BTreeMap<&'a str, f64>;
+
+/// The count or a sum of a parent's children.
+struct Term<'a> {
+    link: &'a Link,
+    children: Subset,
+    /// The column that is summed.
+    summed: Option<usize>,
+    deltas: Deltas<'a>,
+}
+
+fn number(row: &Row, column: usize) -> f64 {
+    row[column].as_deref().and_then(|value| value.parse().ok()).unwrap_or(0.0)
+}
+
+/// The sum of what was added, less that of what was removed.
+fn deltas<'a>(facts: &Facts<'a>, by: usize, value: impl Fn(&Row) -> f64) -> Deltas<'a> {
+    let mut deltas = Deltas::new();
+    for (rows, sign) in [(&facts.changes.added, 1.0), (&facts.changes.removed, -1.0)] {
+        for (row, key) in rows.iter().filter_map(|row| Some((row, row[by].as_deref()?))) {
+            *deltas.entry(key).or_default() += sign * value(row);
+        }
+    }
+    deltas
+}
+
+/// The columns of a table that may be amounts.
+fn amounts(context: &Context, table: usize) -> Vec<usize> {
+    let facts = &context.facts[table];
+    let is_amount = |column: &usize| {
+        matches!(facts.table.columns[*column].kind, Type::Integer | Type::Decimal)
+            && !facts.table.enforces(&[*column])
+            && words(facts.name(*column)).last().is_none_or(|last| last != "id")
+            && context.links.iter().all(|link| (link.child, link.column) != (table, *column))
+            && facts.states.iter().all(|state| state.column != *column)
+            && !facts.changes.added.iter().any(|row| row[*column].as_deref().is_some_and(is_time))
+    };
+    (0..facts.table.columns.len()).filter(is_amount).collect()
+}
+
+/// The simplest come first.
+fn terms<'a>(context: &'a Context, parent: usize) -> Vec<Term<'a>> {
+    let mut terms = Vec::new();
+    for link in context.links.iter().filter(|link| link.parent == parent) {
+        let child = &context.facts[link.child];
+        let measures =
+            Vec::from_iter([None].into_iter().chain(amounts(context, link.child).into_iter().map(Some)));
+        for children in
+            [child.all()].into_iter().chain((0..child.states.len()).flat_map(|state| child.kinds(state)))
+        {
+            let is_in = |row: &Row| {
+                children
+                    .kind
+                    .as_ref()
+                    .is_none_or(|(state, values)| values.contains(&child.states[*state].of(row)))
+            };
+            for &summed in &measures {
+                let deltas = deltas(child, link.column, |row| {
+                    if is_in(row) { summed.map_or(1.0, |column| number(row, column)) } else { 0.0 }
+                });
+                terms.push(Term { link, children: children.clone(), summed, deltas });
+            }
+        }
+    }
+    terms.sort_by_key(|term| (term.children.kind.is_some(), term.summed.is_some()));
+    terms
+}
+
+pub(super) fn rules(context: &Context) -> Vec<DataRule> {
+    let mut rules = Vec::new();
+    for (table, facts) in context.facts.iter().enumerate() {
+        let &[key] = facts.table.key() else { continue };
+        let mut terms = terms(context, table);
+        terms.retain(|term| term.link.key == key);
+        for column in amounts(context, table) {
+            let changed = deltas(facts, key, |row| number(row, column));
+            let sizes = BTreeSet::from_iter(changed.values().map(|delta| (delta / TOLERANCE).round() as i64));
+            // If each parent has one child, any column that is always 1 would count them.
+            if sizes.len() < 2
+                && changed.values().all(|delta| delta.abs() < MIN_ROWS as f64 || !facts.inserted.is_empty())
+            {
+                continue;
+            }
+            let explains = |parts: &Vec<(&Term, f64)>| {
+                let sum = |key: &str| {
+                    parts.iter().map(|(term, sign)| sign * term.deltas.get(key).unwrap_or(&0.0)).sum::<f64>()
+                };
+                let mut keys = changed.keys().chain(parts.iter().flat_map(|(term, _)| term.deltas.keys()));
+                keys.all(|key| (changed.get(key).unwrap_or(&0.0) - sum(key)).abs() < TOLERANCE)
+            };
+            let single = terms.iter().flat_map(|term| [1.0, -1.0].map(|sign| vec![(term, sign)]));
+            // Money that comes in less money that goes out, by two columns or two kinds of one table.
+            let is_pair =
+                |one: &Term, other: &Term| (one.link.child, one.summed) == (other.link.child, other.summed);
+            let pairs = terms.iter().flat_map(|one| {
+                terms
+                    .iter()
+                    .filter(move |other| is_pair(one, other))
+                    .map(move |other| vec![(one, 1.0), (other, -1.0)])
+            });
+            let is_named = |parts: &Vec<(&Term, f64)>| {
+                words(facts.name(column))
+                    .iter()
+                    .any(|word| is_word_for(word, &context.facts[parts[0].0.link.child].table.name))
+            };
+            match single.chain(pairs).filter(explains).min_by_key(|parts| (parts.len(), !is_named(parts))) {
+                Some(parts) => rules.push(adds_up(context, (table, key, column), &parts)),
+                None => rules.extend(
+                    is_conserved(facts, &changed).then(|| conserved(context, table, column, changed.len())),
+                ),
+            }
+        }
+    }
+    rules
+}
+
+fn is_conserved(facts: &Facts, changed: &Deltas) -> bool {
+    facts.changes.added.len() == facts.changes.removed.len()
+        && facts.inserted.is_empty()
+        && changed.values().filter(|delta| delta.abs() > TOLERANCE).count() >= MIN_MOVED
+        && changed.values().sum::<f64>().abs() < TOLERANCE
+}
+
+/// Floating-point sums depend on the order of their rows.
+fn rounded(facts: &Facts, column: usize, expression: String) -> String {
+    if facts.table.columns[column].kind == Type::Decimal {
+        format!("round(CAST({expression} AS decimal(38, 8)), 4)")
+    } else {
+        expression
+    }
+}
+
+fn conserved(context: &Context, table: usize, column: usize, support: usize) -> DataRule {
+    let facts = &context.facts[table];
+    let total = rounded(facts, column, format!("sum({})", facts.column("t", column)));
+    context.rule(Draft {
+        kind: RuleKind::Counted,
+        name: &[&facts.table.name, facts.name(column), "is-conserved"],
+        description: format!(
+            "the sum of {} over {} stays as it was before the load",
+            facts.name(column),
+            facts.table.label()
+        ),
+        tables: &[table],
+        query: format!("SELECT {total} AS total\nFROM {}", facts.aliased("t")),
+        source: None,
+        support,
+    })
+}
+
+fn adds_up(
+    context: &Context,
+    (table, key, column): (usize, usize, usize),
+    parts: &[(&Term, f64)],
+) -> DataRule {
+    let parent = &context.facts[table];
+    let (mut difference, mut joins, mut phrases) = (parent.column("p", column), String::new(), Vec::new());
+    let mut conditions = parent.scope("p", &parent.all());
+    for ((Term { link, children, summed, .. }, sign), alias) in parts.iter().zip(["a", "b"]) {
+        let child = &context.facts[link.child];
+        let [own, key] = link.sides(context.sql, &context.facts, ["c", "p"]);
+        let each = summed.map_or("1".to_owned(), |column| child.column("c", column));
+        let each = child
+            .selects("c", children)
+            .map_or(each.clone(), |kind| format!("CASE WHEN {kind} THEN {each} ELSE 0 END"));
+        // Nobody knows whether a child in another state counts.
+        let scope = child.scope("c", &child.all()).join(" AND ");
+        let unseen = if scope.is_empty() {
+            scope
+        } else {
+            format!(",\n    sum(CASE WHEN {scope} THEN 0 ELSE 1 END) AS unseen")
+        };
+        conditions.extend((!unseen.is_empty()).then(|| format!("coalesce({alias}.unseen, 0) = 0")));
+        joins += &format!(
+            "\nLEFT JOIN (SELECT {own} AS parent, sum({each}) AS total{unseen}\n  FROM {} GROUP BY {own}) {alias} ON {alias}.parent = {key}",
+            child.aliased("c")
+        );
+        difference += &format!(" {} coalesce({alias}.total, 0)", if *sign > 0.0 { '-' } else { '+' });
+        let measure = summed.map_or("the number of its rows in".to_owned(), |column| {
+            format!("the sum of {} over its rows in", child.name(column))
+        });
+        let by = if parts.len() > 1 { format!(" by {}", child.name(link.column)) } else { String::new() };
+        phrases.push(format!(
+            "{} {measure} {}{by}",
+            if *sign > 0.0 { "rises with" } else { "falls with" },
+            child.describe(children)
+        ));
+    }
+    let difference = rounded(parent, column, difference);
+    conditions.push(format!("{difference} <> 0"));
+    let (is_sum, child) = (parts.len() == 1 && parts[0].1 < 0.0, parts[0].0.link.child);
+    context.rule(Draft {
+        kind: RuleKind::Counted,
+        name: &[&parent.table.name, parent.name(column), "adds-up"],
+        description: format!(
+            "{} of {} {}",
+            parent.name(column),
+            parent.table.label(),
+            phrases.join(", and ")
+        ),
+        tables: &[table, child],
+        query: format!(
+            "SELECT {}, {difference} AS {}\nFROM {}{joins}{}",
+            parent.column("p", key),
+            if is_sum { "total" } else { "difference" },
+            parent.aliased("p"),
+            where_all(&conditions)
+        ),
+        source: None,
+        support: parts.iter().map(|(term, _)| term.children.rows.len()).max().unwrap_or(0),
+    })
+}

@@ -1,0 +1,211 @@
+//! Turns the rows that queries return into violations: how harmful each is, and which have the same cause. No I/O.
+
+use std::collections::{BTreeMap, HashMap};
+
+use loadgen_cluster::requests::Write;
+use loadgen_record::{properties::Harm, quantity::counted};
+use loadgen_scenario::custom::{DataRule, RuleKind};
+
+use crate::{Cell, Row};
+
+/// For how many of the latest writes of a request the rows are looked for.
+const MAX_LOOKED_FOR: usize = 5000;
+/// How many rows a violation shows.
+const SHOWN: usize = 3;
+/// How many characters of a value it shows.
+const MAX_SHOWN: usize = 60;
+
+/// A rule that does not hold at rest.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Violation {
+    /// The name of the rule.
+    pub rule: String,
+    /// What it means to users.
+    pub harm: Harm,
+    /// The rule whose violation has the same cause, and is the finding.
+    pub follows: Option<String>,
+    /// When it was first seen, in seconds since the load began.
+    pub at_s: f64,
+    /// The rule, and its first rows with the requests that wrote them.
+    pub detail: String,
+}
+
+/// A row that violates a rule, or a write whose row is missing.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Wrong {
+    /// What is wrong, in words. It also identifies the row from one check to the next.
+    pub(crate) text: String,
+    /// The index of the write that it is from, if that is known.
+    pub(crate) write: Option<usize>,
+    pub(crate) harm: Harm,
+    /// Whether there is one too many. Waiting will hardly undo that.
+    pub(crate) is_duplicate: bool,
+}
+
+/// The writes of a rule's request, by the value of its field.
+pub(crate) struct Sent<'a> {
+    rule: &'a DataRule,
+    writes: &'a [Write],
+    by_value: HashMap<&'a str, Vec<usize>>,
+}
+
+impl<'a> Sent<'a> {
+    pub(crate) fn new(rule: &'a DataRule, writes: &'a [Write]) -> Self {
+        let mut by_value = HashMap::<_, Vec<_>>::new();
+        for (index, write) in writes.iter().enumerate() {
+            let source = rule.source.as_ref().filter(|source| source.request == write.request);
+            if let Some(value) = source.and_then(|source| write.fields.get(&source.field)) {
+                by_value.entry(value.as_str()).or_default().push(index);
+            }
+        }
+        Self { rule, writes, by_value }
+    }
+
+    /// The values of the latest writes, the oldest first.
+    pub(crate) fn latest(&self) -> Vec<&'a str> {
+        let mut values = Vec::from_iter(self.by_value.keys().copied());
+        values.sort_by_key(|value| self.by_value[value].last());
+        values.split_off(values.len().saturating_sub(MAX_LOOKED_FOR))
+    }
+
+    /// The write that has acknowledged a value.
+    fn success(&self, value: &str) -> Option<usize> {
+        self.by_value.get(value)?.iter().copied().find(|index| {
+            let Write { is_ok, status, .. } = self.writes[*index];
+            is_ok
+                && (self.rule.status.is_empty()
+                    || status.is_some_and(|status| self.rule.status.contains(&status.into())))
+        })
+    }
+
+    /// What is wrong with the rows that a query has returned.
+    pub(crate) fn wrong(&self, header: &[String], rows: &[Row]) -> Vec<Wrong> {
+        match self.rule.kind {
+            RuleKind::Acknowledged => self.miscounted(rows),
+            _ => rows.iter().map(|row| self.attribute(header, row)).collect(),
+        }
+    }
+
+    /// A second column says whether a row is in a state in which it counts as a copy.
+    fn miscounted(&self, rows: &[Row]) -> Vec<Wrong> {
+        let mut copies = HashMap::<&str, usize>::new();
+        for row in rows {
+            let counts = row.get(1).is_none_or(|flag| matches!(flag.as_deref(), Some("1" | "t")));
+            *copies.entry(row[0].as_deref().unwrap_or_default()).or_default() += usize::from(counts);
+        }
+        let field = self.rule.source.as_ref().map_or("", |source| &source.field);
+        let wrong = self.latest().into_iter().filter_map(|value| {
+            let (success, writes) = (self.success(value), &self.by_value[value]);
+            let (what, is_duplicate) = match copies.get(value) {
+                None if success.is_some() => ("no row".to_owned(), false),
+                Some(count) if *count > writes.len() => (format!("{count} rows"), true),
+                _ => return None,
+            };
+            let harm = if success.is_some() { Harm::Acknowledged } else { Harm::Inconsistent };
+            Some(Wrong {
+                text: format!("{what} for {field} = {}", shown(Some(value))),
+                write: success.or(Some(writes[0])),
+                harm,
+                is_duplicate,
+            })
+        });
+        wrong.collect()
+    }
+
+    fn attribute(&self, header: &[String], row: &[Cell]) -> Wrong {
+        let value = row[0].as_deref();
+        let success = value.and_then(|value| self.success(value));
+        let write = success.or_else(|| self.by_value.get(value?)?.first().copied());
+        // A request that fails receives nothing.
+        let is_unanswered = value.is_some()
+            && self.rule.source.as_ref().is_some_and(|source| Write::is_received(&source.field));
+        let is_duplicate = self.rule.kind == RuleKind::Unique;
+        let harm = match success {
+            Some(_) if is_duplicate => Harm::Acknowledged,
+            None if !is_duplicate && (write.is_some() || is_unanswered) => Harm::Leftover,
+            _ => Harm::Inconsistent,
+        };
+        let cells = header.iter().zip(row).map(|(name, cell)| format!("{name} = {}", shown(cell.as_deref())));
+        Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate }
+    }
+}
+
+fn shown(value: Option<&str>) -> String {
+    match value.unwrap_or("NULL") {
+        value if value.chars().nth(MAX_SHOWN).is_some() => {
+            value.chars().take(MAX_SHOWN).chain(['…']).collect()
+        }
+        value => value.to_owned(),
+    }
+}
+
+/// The wrong rows of each rule that has any, by its index.
+pub(crate) type Wrongs = BTreeMap<usize, Vec<Wrong>>;
+
+fn harm(rows: &[Wrong]) -> Harm {
+    rows.iter().map(|row| row.harm).min().unwrap_or(Harm::Inconsistent)
+}
+
+/// Groups the violated rules by their causes. Each group begins with its most harmful rule, and so do the groups.
+pub(crate) fn group(rules: &[DataRule], wrongs: &Wrongs) -> Vec<Vec<usize>> {
+    let mut order = Vec::from_iter(wrongs.keys().copied());
+    order.sort_by_key(|rule| (harm(&wrongs[rule]), rules[*rule].kind));
+    let explains = |first: usize, other: usize| {
+        let is_near = rules[first].database == rules[other].database
+            && rules[first].tables.iter().any(|table| rules[other].tables.contains(table));
+        wrongs[&other].iter().all(|row| {
+            wrongs[&first].iter().any(|cause| match cause.write.zip(row.write) {
+                Some((one, another)) => one == another,
+                None => is_near,
+            })
+        })
+    };
+    let mut groups = Vec::<Vec<usize>>::new();
+    for rule in order {
+        match groups.iter_mut().find(|group| group.iter().any(|first| explains(*first, rule))) {
+            Some(group) => group.push(rule),
+            None => groups.push(vec![rule]),
+        }
+    }
+    groups
+}
+
+/// The violations of a group. `began_s` is the start of the load on the clock of the writes.
+pub(crate) fn describe(
+    rules: &[DataRule],
+    wrongs: &Wrongs,
+    group: &[usize],
+    writes: &[Write],
+    began_s: f64,
+    at_s: f64,
+) -> Vec<Violation> {
+    let violation = |(place, index): (usize, &usize)| {
+        let (rule, mut rows) = (&rules[*index], Vec::from_iter(&wrongs[index]));
+        rows.sort_by_key(|row| row.harm);
+        let line = |row: &&Wrong| match row.write.map(|write| &writes[write]) {
+            Some(Write { request, status, at_s, .. }) => {
+                let answer = status.map_or("no response".to_owned(), |status| status.to_string());
+                format!("{}, from {request} at {:.1} s, which got {answer}", row.text, at_s - began_s)
+            }
+            None if row.harm == Harm::Leftover => format!("{}, from no successful request", row.text),
+            None => row.text.clone(),
+        };
+        let learned = rule
+            .support
+            .map(|rows| format!(" (learned from {})", counted(rows.into(), "row")))
+            .unwrap_or_default();
+        let mut lines = Vec::from_iter(rows.iter().take(SHOWN).map(line));
+        lines[0] = format!("{}{learned}, but found {}", rule.description, lines[0]);
+        lines.extend((rows.len() > SHOWN).then(|| format!("and {} more", rows.len() - SHOWN)));
+        lines.push(format!("harm: {}", rows[0].harm.label()));
+        if place == 0 && group.len() > 1 {
+            lines.push(format!(
+                "it also violates {}",
+                Vec::from_iter(group[1..].iter().map(|other| &*rules[*other].name)).join(", ")
+            ));
+        }
+        let follows = (place > 0).then(|| rules[group[0]].name.clone());
+        Violation { rule: rule.name.clone(), harm: rows[0].harm, follows, at_s, detail: lines.join("\n") }
+    };
+    group.iter().enumerate().map(violation).collect()
+}
