@@ -1,6 +1,8 @@
 //! How the scenario starts its nodes, and sets its faults.
 
+use evaluation_analysis::findings::Finding;
 use evaluation_run::RunDirectory;
+use loadgen_scenario::custom::DataRule;
 use loadgen_scenario::custom::{Secrets, is_secret_name};
 use toml::{Table, Value};
 
@@ -130,6 +132,12 @@ impl Setup {
     pub(super) fn redact(&self, text: &str) -> String {
         Secrets::hide_embedded(&self.secrets.redact(text))
     }
+}
+
+/// The `[rule]` that a finding violates.
+pub(crate) fn data_rule<'a>(run: &'a RunDirectory, finding: &Finding) -> Option<&'a DataRule> {
+    let name = finding.variant.as_ref().filter(|_| finding.harm.is_some())?.name();
+    run.scenario.cluster.custom.as_ref()?.data_rules.iter().find(|rule| rule.name == name)
 }
 
 /// Hiding a harmless setting costs little here.

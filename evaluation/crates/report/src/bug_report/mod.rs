@@ -16,7 +16,7 @@ use loadgen_record::{
 use crate::{
     cause::{Cause, Part, Sentence},
     markdown::{self, code, plain},
-    setup::Setup,
+    setup::{Setup, data_rule},
     words,
 };
 
@@ -49,6 +49,7 @@ pub(crate) fn render(
         format!("# ❌ {}", cause.map_or_else(|| text(finding.title()), |cause| sentence(&cause.title))),
         cause.map(story).unwrap_or_default(),
         format!("**Expected:** {}.", text(&promise::of(run, finding))),
+        block(&setup, data_rule(run, finding).iter().flat_map(|rule| rule.query.lines())),
         block(&setup, check(finding).map(|name| setup.of_check(&name)).unwrap_or_default()),
         format!("**Observed:** {}.", text(observed.trim_end_matches('.'))),
         block(&setup, evidence.into_iter().flat_map(|evidence| evidence.lines())),
@@ -118,7 +119,18 @@ fn regression_test(run: &RunDirectory, setup: &Setup) -> Option<(&'static str, S
     let (first, others) = run.scenario.faults.split_first()?;
     first.kind.crash_point().call().filter(|_| others.iter().all(|other| other == first))?;
     let option = crate::finding::quoted(&setup.redact(&setup.option(0)?));
-    Some(("as a regression test, with your own scenario", format!("--no-faults --fault {option}")))
+    let has_rules = run
+        .scenario
+        .cluster
+        .custom
+        .as_ref()
+        .is_some_and(|custom| custom.data_rules.iter().any(|rule| rule.support.is_some()));
+    let label = if has_rules {
+        "as a regression test, with your own scenario and --rules"
+    } else {
+        "as a regression test, with your own scenario"
+    };
+    Some((label, format!("--no-faults --fault {option}")))
 }
 
 /// Empty without lines.

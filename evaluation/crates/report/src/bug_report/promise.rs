@@ -22,6 +22,7 @@ pub(super) fn of(run: &RunDirectory, finding: &Finding) -> String {
         Rule::Property(Source::Log, _) => format!("no log matches the pattern \"{name}\""),
         Rule::Property(Source::Command, _) => format!("the command \"{name}\" succeeds"),
         Rule::Property(Source::Response, _) => format!("every answer to {name} obeys the scenario's rules"),
+        _ if let Some(rule) = crate::setup::data_rule(run, finding) => rule.description.clone(),
         Rule::Property(source, _) => format!("the {} \"{name}\" holds", source.name()),
         Rule::NoCrash => "no process exits by itself".into(),
         Rule::Restarts => "every process starts again after a fault, without manual repair".into(),

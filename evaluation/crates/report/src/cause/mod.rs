@@ -105,6 +105,10 @@ fn values(finding: &Finding) -> Vec<&str> {
     let (Rule::Property(source, _), Some(example)) = (&finding.rule, finding.evidence.first()) else {
         return Vec::new();
     };
+    if finding.harm.is_some() {
+        let values = example.split(" = ").skip(1).filter_map(|rest| rest.split([',', '\n']).next());
+        return values.filter(|value| value.len() > 2).take(MAX_VALUES).collect();
+    }
     let output = example.rsplit('`').nth(1).filter(|_| *source == Source::Check);
     let words = output.unwrap_or(example).split(|c: char| !c.is_alphanumeric() && !"-_@".contains(c));
     let is_single = words.clone().count() == 1;

@@ -38,6 +38,9 @@ impl Sentence {
 /// `faults` are those that may have caused the finding.
 pub(super) fn title(run: &RunDirectory, finding: &Finding, faults: &[&Failover], setup: &Setup) -> String {
     let result = match (&finding.rule, &finding.variant, finding.evidence.first()) {
+        _ if let Some(rule) = crate::setup::data_rule(run, finding) => {
+            format!("this rule was violated: {}", setup.redact(&rule.description))
+        }
         (Rule::Property(Source::Check, _), Some(name), Some(example)) => {
             format!("check `{}` failed: {}", name.name(), short_line(&setup.redact(example), MAX_QUOTED))
         }

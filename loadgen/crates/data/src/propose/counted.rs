@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use loadgen_scenario::custom::{DataRule, RuleKind};
 
 use super::{
-    Context, Draft, MIN_ROWS,
+    Context, Draft,
     links::Link,
     names::{is_word_for, words},
     states::{Facts, Subset, is_time},
@@ -96,11 +96,12 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
         terms.retain(|term| term.link.key == key);
         for column in amounts(context, table) {
             let changed = deltas(facts, key, |row| number(row, column));
-            let sizes = BTreeSet::from_iter(changed.values().map(|delta| (delta / TOLERANCE).round() as i64));
-            // If each parent has one child, any column that is always 1 would count them.
-            if sizes.len() < 2
-                && changed.values().all(|delta| delta.abs() < MIN_ROWS as f64 || !facts.inserted.is_empty())
-            {
+            // If each new parent has one child, any column that is always 1 would count them.
+            let new = BTreeSet::from_iter(
+                facts.inserted.iter().map(|row| (number(row, column) / TOLERANCE).round() as i64),
+            );
+            let mut old = facts.changes.removed.iter().filter_map(|row| changed.get(row[key].as_deref()?));
+            if new.len() < 2 && !old.any(|delta| delta.abs() > TOLERANCE) {
                 continue;
             }
             let explains = |parts: &Vec<(&Term, f64)>| {

@@ -44,6 +44,7 @@ fn of(is_complete: bool, panic_in: fn(&str) -> Option<String>, property: &Proper
         _ if is_eventual && !is_complete => {
             (Kind::Undecided, format!("{title} fails in a run that is not complete"))
         }
+        _ if property.harm.is_some() => (Kind::WrongAnswer, "wrong data".to_owned()),
         (_, Source::Response) => (Kind::WrongAnswer, format!("wrong answer to {name}")),
         (_, Source::Check | Source::Assertion) => (Kind::WrongAnswer, format!("{title} is violated")),
         (_, Source::Command) if is_eventual => (Kind::NotRecovered, format!("{title} no longer succeeds")),

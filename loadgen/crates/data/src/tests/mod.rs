@@ -1,0 +1,274 @@
+//! A shop whose rules are known, in a real database.
+
+mod servers;
+mod site;
+
+use std::time::Duration;
+
+use loadgen_record::properties::Harm;
+use loadgen_scenario::custom::{DataRule, Database};
+use tokio::time::{Instant, sleep};
+
+use self::site::Site;
+use crate::{Checker, Learned, Learner, Patience, Violation};
+
+/// Double quotes stand for those of the engine.
+const SCHEMA: &str = r#"
+CREATE TABLE items (id int PRIMARY KEY, stock int);
+CREATE TABLE accounts (id int PRIMARY KEY, balance decimal(10, 2));
+CREATE TABLE orders (id int PRIMARY KEY, reference text, item_id int, seat int, status varchar(9) DEFAULT 'new', api_key text, note text);
+CREATE TABLE "it's; a \charge" (order_id int, account_id int, amount decimal(10, 2));
+CREATE TABLE order_meta (order_id int, meta_key varchar(20));
+CREATE TABLE shipments (order_id int PRIMARY KEY);
+CREATE TABLE outbox (order_id int);
+INSERT INTO items VALUES (1, 4711), (2, 4711), (3, 4711);
+INSERT INTO accounts VALUES (1, 0), (2, 0);
+INSERT INTO orders VALUES (1, 'without a charge', 1, 0, 'paid', 'hunter-two', '');
+"#;
+const CHARGES: &str = r#""it's; a \charge""#;
+const ORDERS: u32 = 40;
+const PATIENCE: Patience = Patience { rows: Duration::from_secs(60), errors: Duration::from_secs(5) };
+
+/// The statements of an order. Every other one is a gift, which is not shipped.
+fn order(id: u32) -> Vec<String> {
+    let (item, account, amount) = (id % 3 + 1, id % 2 + 1, f64::from(id % 7) + 0.25);
+    let status = if id.is_multiple_of(2) { "paid" } else { "gift" };
+    let mut all = vec![
+        format!(
+            "INSERT INTO orders VALUES ({id}, 'r''{id}', {item}, {}, '{status}', 'hunter-two', 'a\tb\nc')",
+            id / 3
+        ),
+        format!("UPDATE items SET stock = stock - 1 WHERE id = {item}"),
+        format!("INSERT INTO {CHARGES} VALUES ({id}, {account}, {amount})"),
+        format!("UPDATE accounts SET balance = balance + {amount} WHERE id = {account}"),
+        format!("INSERT INTO order_meta VALUES ({id}, 'size'), ({id}, 'colour')"),
+    ];
+    all.extend((status == "paid").then(|| format!("INSERT INTO shipments VALUES ({id})")));
+    all
+}
+
+async fn learn(site: &Site) -> Learned {
+    site.execute(SCHEMA).await;
+    let mut learner = Learner::new(std::slice::from_ref(&site.database), true, site.folder()).unwrap();
+    learner.begin(site).await.unwrap();
+    for id in 100..100 + ORDERS {
+        site.execute(&order(id).join(";\n")).await;
+        site.log("order", &format!("r'{id}"), true);
+    }
+    site.execute("INSERT INTO outbox VALUES (100), (101), (102)").await;
+    learner.sample(site).await;
+    site.execute("DELETE FROM outbox").await;
+    learner.finish(site).await.unwrap()
+}
+
+/// As a scenario reads them from their file.
+fn parse(learned: &Learned) -> (Vec<Database>, Vec<DataRule>) {
+    let text = format!(
+        "version = 1\nnode.command = ['n']\nclient.http.order.request = 'POST /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{}",
+        learned.tables
+    );
+    let custom = loadgen_scenario::Scenario::parse(&text, "a.toml").unwrap().cluster.custom.unwrap();
+    (custom.databases, custom.data_rules)
+}
+
+async fn begin(site: &Site, learned: &Learned) -> Checker {
+    let (databases, rules) = parse(learned);
+    let mut checker = Checker::new(&databases, &rules, site.folder()).unwrap();
+    checker.begin(site).await.unwrap();
+    checker
+}
+
+async fn check(site: &Site, checker: &mut Checker) -> Vec<Violation> {
+    let mut found = Vec::new();
+    assert!(checker.at_rest(site, PATIENCE, &|| {}, &mut |violation| found.push(violation)).await.unwrap());
+    found
+}
+
+async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
+    let learned = learn(&site).await;
+    let mut described = Vec::from_iter(parse(&learned).1.into_iter().map(|rule| rule.description));
+    described.sort();
+    assert_eq!(
+        described,
+        [
+            r"balance of accounts rises with the sum of amount over its rows in it's; a \charge",
+            r"each row of orders has a row in it's; a \charge",
+            "each row of orders has a row in order_meta for each of 2 values of meta_key",
+            r"each row of orders has at most one row in it's; a \charge",
+            "each row of orders has at most one row in order_meta for each meta_key",
+            "each row of orders whose status is paid has a row in shipments",
+            "each successful order leaves exactly one row in orders",
+            "no row stays in orders whose status is new",
+            "no row stays in outbox",
+            "no two rows of orders have the same item_id and seat",
+            "stock of items falls with the number of its rows in orders",
+        ]
+    );
+    let file = learned.tables.to_string();
+    assert!(!file.contains("hunter") && !file.contains("4711") && !file.contains("r'1"), "{file}");
+
+    let lacks = |part: &'static str| {
+        move |id| Vec::from_iter(order(id).into_iter().filter(|one| !one.contains(part)))
+    };
+    let adds = |more: &'static str| {
+        move |id: u32| {
+            [order(id), vec![more.replace("ID", &id.to_string()).replace("CHARGES", CHARGES)]].concat()
+        }
+    };
+    let only =
+        |status: &'static str| move |id| vec![order(id)[0].replace("paid", status), order(id)[1].clone()];
+    let (lost, wrong, left) = (Harm::Acknowledged, Harm::Inconsistent, Harm::Leftover);
+    let defects: [(&dyn Fn(u32) -> Vec<String>, bool, &[(&str, Harm)]); 13] = [
+        (&order, true, &[]),
+        (&|_| Vec::new(), false, &[]),
+        (&|_| Vec::new(), true, &[("order-writes-one-orders", lost)]),
+        (
+            &adds(
+                "INSERT INTO orders SELECT id + 500, reference, 9, seat, status, api_key, note FROM orders WHERE id = ID",
+            ),
+            true,
+            &[("order-writes-one-orders", lost)],
+        ),
+        (&adds("INSERT INTO CHARGES VALUES (ID, 9, 1)"), true, &[("one-it-s-a-charge-per-order_id", lost)]),
+        (
+            &adds(
+                "UPDATE orders SET item_id = 9, seat = 1 WHERE id IN (1, ID); UPDATE items SET stock = stock + 1 WHERE id IN (1, ID % 3 + 1)",
+            ),
+            true,
+            &[("unique-orders-item_id-seat", wrong)],
+        ),
+        (&lacks("shipments"), true, &[("orders-has-shipments", wrong)]),
+        (&lacks("stock"), true, &[("items-stock-adds-up", wrong)]),
+        (&lacks("balance"), true, &[("accounts-balance-adds-up", wrong)]),
+        (&adds("INSERT INTO outbox VALUES (ID)"), true, &[("outbox-drains", wrong)]),
+        // One write that violates three rules.
+        (&only("paid"), false, &[("orders-has-it-s-a-charge", left)]),
+        (&only("new"), false, &[("orders-settles", left)]),
+        // The application has compensated.
+        (&only("cancelled"), false, &[]),
+    ];
+    for (id, (statements, is_ok, expected)) in (200..).step_by(2).zip(defects) {
+        let mut checker = begin(&site, &learned).await;
+        site.execute(&statements(id).join(";\n")).await;
+        site.log("order", &format!("r'{id}"), is_ok);
+        let found = check(&site, &mut checker).await;
+        let findings = Vec::from_iter(
+            found.iter().filter(|one| one.follows.is_none()).map(|one| (&*one.rule, one.harm)),
+        );
+        assert_eq!(findings, expected, "order {id}: {found:#?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sqlite_learns_the_rules_of_the_shop_and_finds_each_defect() {
+    learns_the_rules_of_the_shop_and_finds_each_defect(Site::sqlite()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_rows_are_no_violation_and_a_reported_rule_costs_little_time() {
+    let site = Site::sqlite();
+    let learned = learn(&site).await;
+    let mut checker = begin(&site, &learned).await;
+    // The backlog takes longer than the patience, but it keeps getting shorter.
+    site.execute("INSERT INTO outbox VALUES (1), (2), (3)").await;
+    let draining = async {
+        for id in 1..=3 {
+            sleep(PATIENCE.rows * 3 / 4).await;
+            site.execute(&format!("DELETE FROM outbox WHERE order_id = {id}")).await;
+        }
+    };
+    assert_eq!(tokio::join!(check(&site, &mut checker), draining).0, []);
+
+    for (id, is_first) in [(200, true), (202, false)] {
+        site.execute(&order(id)[..2].join(";")).await;
+        site.log("order", &format!("r'{id}"), true);
+        let began = Instant::now();
+        let found = check(&site, &mut checker).await;
+        assert_eq!(
+            (began.elapsed() >= PATIENCE.rows, began.elapsed() < PATIENCE.rows / 10),
+            (is_first, !is_first)
+        );
+        assert_eq!(found.len(), if is_first { 3 } else { 0 }, "{found:#?}");
+        for part in [
+            "(learned from 40 rows), but found reference = r'200, id = 200, from order at",
+            "it also violates orders-has-order_meta",
+        ] {
+            assert!(found.first().is_none_or(|first| first.detail.contains(part)), "{found:#?}");
+        }
+    }
+    // A rule that only followed another is still a finding when it is violated alone.
+    site.execute(&order(204)[..5].join(";")).await;
+    site.log("order", "r'204", true);
+    let found = check(&site, &mut checker).await;
+    assert!(
+        matches!(&found[..], [Violation { rule, follows: None, .. }] if rule == "orders-has-shipments"),
+        "{found:#?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_only_holds_by_chance_is_not_proposed() {
+    let site = Site::sqlite();
+    site.execute("CREATE TABLE posts (id int PRIMARY KEY, author int, card int, day text); CREATE TABLE visits (id int PRIMARY KEY, pages int)").await;
+    let mut learner = Learner::new(std::slice::from_ref(&site.database), true, site.folder()).unwrap();
+    learner.begin(&site).await.unwrap();
+    // The same serial IDs in both tables, a constant, random numbers that have not collided yet, and times.
+    for id in 1..=20 {
+        site.execute(&format!(
+            "INSERT INTO posts VALUES ({id}, 1, {}, '2027-01-{:02}'); INSERT INTO visits VALUES ({id}, 1)",
+            id * 389 % 1000,
+            id + 1
+        ))
+        .await;
+        site.log("buy", &id.to_string(), true);
+    }
+    let error = learner.finish(&site).await.unwrap_err().to_string();
+    assert!(
+        error.starts_with("no rule follows from the 40 rows") && error.contains("raise --duration"),
+        "{error}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_without_tables_or_writes_gets_advice() {
+    let site = Site::sqlite();
+    let new = |named: &[Database]| Learner::new(named, true, site.folder()).unwrap();
+    let named = std::slice::from_ref(&site.database);
+    for (statement, named, expected) in [
+        ("", &[][..], "name one in a table [database.NAME]"),
+        ("", named, "cannot read the database db: there is no file"),
+        ("PRAGMA user_version = 1", named, "there is no table in db; create the schema"),
+        (SCHEMA, named, "the load wrote nothing to db; add a request"),
+    ] {
+        site.execute(statement).await;
+        let mut learner = new(named);
+        let error = async {
+            learner.begin(&site).await?;
+            learner.finish(&site).await
+        }
+        .await
+        .unwrap_err()
+        .to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_written_rule_ignores_no_rows_and_a_broken_query_is_named() {
+    let site = Site::sqlite();
+    site.execute(SCHEMA).await;
+    let with = |query: &str| {
+        let rule = toml::Table::from_iter([("query".to_owned(), query.into())]);
+        let tables = [("database", "db", site.database.to_table()), ("rule", "mine", rule)];
+        let tables = tables.map(|(key, name, table)| {
+            (key.to_owned(), toml::Table::from_iter([(name.to_owned(), table.into())]).into())
+        });
+        Learned { tables: tables.into_iter().collect(), notes: Vec::new() }
+    };
+    let mut checker = begin(&site, &with("SELECT id FROM orders; \n")).await;
+    assert!(check(&site, &mut checker).await[0].detail.starts_with("mine, but found id = 1\n"));
+    let (databases, rules) = parse(&with("SELECT idd FROM orders -- a typo"));
+    let error =
+        Checker::new(&databases, &rules, site.folder()).unwrap().begin(&site).await.unwrap_err().to_string();
+    assert!(error.starts_with("rule.mine.query: no such column: idd"), "{error}");
+}
