@@ -90,6 +90,8 @@ struct Parent {
     kinds: Mutex<BTreeSet<&'static str>>,
     /// When the history may next be checked; `None` if it is only checked at the end, or is suspect already.
     next_check: Mutex<Option<Instant>>,
+    /// The violated rules for data that the user has been told of.
+    passed: Mutex<BTreeSet<String>>,
     error: Mutex<Option<HuntError>>,
     learned: Mutex<Option<Result<Learned, String>>>,
 }
@@ -141,12 +143,18 @@ impl Search for Parent {
     }
 
     fn tolerates(&self, property: &Property) -> bool {
-        (self.args.keep_going && property.harm.is_some())
-            || signature_of(property).is_some_and(|signature| {
-                let follows =
-                    |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
-                self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
-            })
+        if self.args.keep_going && property.harm.is_some() {
+            if property.follows.is_none() && self.passed.lock().insert(property.name.clone()) {
+                let what =
+                    property.detail.iter().flat_map(|detail| detail.lines()).next().unwrap_or_default();
+                loadgen_console::aside(format_args!("note: going on after wrong data: {what}"));
+            }
+            return true;
+        }
+        signature_of(property).is_some_and(|signature| {
+            let follows = |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
+            self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
+        })
     }
 
     fn has_raised_rate(&self) -> bool {
@@ -182,6 +190,7 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
         socket,
         kinds,
         next_check,
+        passed: Mutex::default(),
         error: Mutex::default(),
         learned: Mutex::default(),
     });

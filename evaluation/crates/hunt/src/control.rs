@@ -24,16 +24,16 @@ impl Search {
         {
             return false;
         }
-        // A run goes on after wrong data.
+        // A run may go on after wrong data, which its trial has caused by the time of the heal.
         let until_s = |one: &&Finding| {
             one.trial
                 .filter(|_| one.harm.is_some())
-                .and_then(|trial| outcome.trials.get(trial + 1))
-                .map_or(outcome.load_s, |next| next.began_s)
+                .and_then(|trial| outcome.trials.get(trial))
+                .map_or(outcome.load_s, |trial| trial.healed_s)
         };
         let load_s = failures.iter().filter(|one| one.needs_control).map(until_s).fold(0.0, f64::max);
-        let requests = outcome.requests() as f64 * (load_s / outcome.load_s).min(1.0);
-        let purpose = Purpose::Control(requests.round() as u64, Duration::from_secs_f64(load_s));
+        let requests = if load_s < outcome.load_s { 0 } else { outcome.requests() };
+        let purpose = Purpose::Control(requests, Duration::from_secs_f64(load_s));
         let plan = Plan { trials: VecDeque::new(), length: Some(Duration::ZERO), ..run.plan.clone() };
         self.planner.queue.push_front((purpose, plan));
         true

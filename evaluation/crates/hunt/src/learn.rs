@@ -36,6 +36,9 @@ const ABANDON: f64 = 0.5;
 const LENGTHS_S: [f64; 2] = [15.0, 120.0];
 /// With no more keys than this, values that are unique only by chance collide.
 const MAX_KEYS: u32 = 100;
+/// How many turns each user is to have, and how many users there are at least.
+const TURNS: f64 = 4.0;
+const MIN_USERS: u32 = 8;
 /// For how long the second copy may violate a rule after its load.
 const CONVERGENCE: &str = "10s";
 
@@ -165,6 +168,12 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     warn(&run.outcome);
     let Outcome { properties, undecided, .. } = &run.outcome;
     let holds = |name: &str| properties.iter().any(|one| one.name == name && one.status() == Status::Pass);
+    for one in properties.iter().filter(|one| one.harm.is_some()) {
+        console::aside(format_args!(
+            "note: the rule {} is left out: the second copy has violated it",
+            escape::line(&one.name)
+        ));
+    }
     rules
         .tables
         .get_mut("rule")
@@ -238,8 +247,11 @@ fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Sc
     };
     scenario.load.stages.pop();
     scenario.load.stages.push(stage(length, rate));
-    // Requests that overlap least show best what the application means to do.
     if scenario.load.arrival != Arrival::Closed {
+        // Otherwise, each user might write once, and a column with the user would seem unique.
+        let users = ((rate * length.as_secs_f64() / TURNS) as u32).max(MIN_USERS * base.load.generators);
+        scenario.load.clients = base.load.clients.min(users);
+        // Requests that overlap least show best what the application means to do.
         scenario.load.arrival = Arrival::Constant;
     }
     let removed = |key: &str| ScenarioChange { edit: Edit::Remove, ..change(key, false) };

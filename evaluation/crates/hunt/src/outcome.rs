@@ -194,8 +194,14 @@ impl Outcome {
 
     /// Leaves what is wrong whatever the age of the system. A control has no other findings of its own.
     pub(crate) fn forget_lateness(&mut self) {
-        self.findings.retain(|one| !one.is_lateness);
         self.doubts.retain(|one| !one.is_lateness);
+        // Wrong data without a fault is a race, or a wrong rule.
+        let wrong = self.findings.extract_if(.., |one| one.is_lateness).filter(|one| one.harm.is_some());
+        self.doubts.extend(wrong.map(|one| Finding {
+            text: format!("{}, without any fault", one.text),
+            stays_in_doubt: true,
+            ..one
+        }));
         self.undecided = None;
     }
 

@@ -57,7 +57,9 @@ impl Failure {
         let own =
             own_s.map_or(load, |own_s| scenario.load.length() + Duration::from_secs_f64(own_s.max(0.0)));
         let trial = outcome.trial_of(&finding, &run.faults).unwrap_or_default().to_vec();
-        let (faults, has_raised_rate) = (run.faults.clone(), run.has_raised_rate);
+        // A run may go on after wrong data.
+        let faults = if finding.harm.is_some() { outcome.until(&finding, &run.faults) } else { &run.faults };
+        let (faults, has_raised_rate) = (faults.to_vec(), run.has_raised_rate);
         Self {
             scenario,
             has_raised_rate,

@@ -17,6 +17,7 @@ mod findings;
 mod flows;
 mod hunt;
 mod isolated;
+mod learn;
 mod load_testing;
 mod models;
 mod operator;
@@ -136,7 +137,7 @@ impl Run {
 
     #[track_caller]
     fn exits(&self, code: i32) -> &Self {
-        let shown = ["checks", "errors"].map(|key| self.summary[key].to_string());
+        let shown = ["reasons", "checks", "errors"].map(|key| self.summary[key].to_string());
         assert_eq!(self.code, code, "{shown:#?}");
         self
     }

@@ -151,3 +151,30 @@ fn a_hunt_finds_the_bugs_at_a_grpc_reply_and_at_an_acknowledgement() {
         assert!(code == 1 && printed.contains(check) && smallest.contains(call), "{printed}");
     }
 }
+
+/// As in the tutorial.
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_hunt_learns_the_rule_that_two_transactions_violate() {
+    let _alone = crate::ENGINE.blocking_write();
+    let Some(project) = shop() else { return };
+    let file = project.path().join("scenario.toml");
+    fs::remove_file(&file).unwrap();
+    assert_eq!(project.output(&["init", "compose", "compose.yaml"]).0, 0);
+    let request = "[client.http.order]\nrequest = 'PUT /orders/{{ value }}'";
+    fs::write(&file, format!("{}\n{request}", fs::read_to_string(&file).unwrap())).unwrap();
+    let mut command = project.command(&[
+        "hunt",
+        "scenario.toml",
+        "--learn",
+        "--json",
+        "--time-limit=7m",
+        "--shrink-limit=0s",
+    ]);
+    let output = command.env("BUG", "two-transactions").output().unwrap();
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert_eq!(
+        summary["hunt"]["findings"][0]["signature"], "wrong_answer/check/items-stock-adds-up",
+        "{output:?}"
+    );
+}

@@ -7,6 +7,7 @@ use super::Project;
 const SCENARIO: &str = r#"
 version = 1
 load.stages = [{ for = "1s", rate = 20 }]
+pass.implied = []    # How fast the machine is, is not tested.
 [node]
 prepare = ["cc", "-o", "proxy", "proxy.c"]
 command = ["./proxy"]

@@ -39,13 +39,16 @@ impl WriteLog {
     }
 
     pub(super) fn add(&self, op: &Op, answered: &Answered, sent: Fields, received: Fields) -> io::Result<()> {
-        let is_ok = answered.answer == Answer::Ok && !received.has_error();
+        let is_ok = answered.answer == Answer::Ok && !received.has_error() && !received.is_login();
+        let is_redirected =
+            received.0.keys().any(|name| name.starts_with("location")) && answered.status != Some(201);
         let fields = sent.0.into_iter().chain(received.0);
         let write = Write {
             request: op.f.to_owned(),
             at_s: SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64(),
             is_ok,
             status: answered.status,
+            is_redirected,
             key: op.key,
             fields: fields
                 .filter(|(name, _)| !name.split('.').any(|part| self.secrets.is_name(part)))
@@ -92,7 +95,11 @@ impl Fields {
     /// `location` is where it redirects to.
     pub(super) fn of_response(location: Option<&str>, body: &[u8]) -> Self {
         let mut fields = Self::default();
-        location.iter().for_each(|url| fields.add_url(["location"; 2], url));
+        if let Some(url) = location {
+            // It may have no part.
+            fields.add("location".to_owned(), "/");
+            fields.add_url(["location"; 2], url);
+        }
         if let Ok(json) = serde_json::from_slice(body) {
             fields.add_json("response", &json);
         }
@@ -108,6 +115,16 @@ impl Fields {
                 _ => false,
             }
         })
+    }
+
+    /// Whether it sends its user to a login or an error message, often with the status of a success.
+    fn is_login(&self) -> bool {
+        self.0.iter().filter_map(|(name, value)| Some((name.strip_prefix("location.")?, value))).any(
+            |(name, value)| {
+                let page = value.split('.').next().unwrap_or_default().to_lowercase().replace(['-', '_'], "");
+                name.contains("error") || ["login", "signin"].iter().any(|word| page.ends_with(word))
+            },
+        )
     }
 
     fn add(&mut self, name: String, value: &str) {
@@ -209,9 +226,17 @@ mod tests {
         ] {
             assert_eq!(Fields::of_response(None, body.as_bytes()).has_error(), has_error, "{body}");
         }
+        for (location, is_login) in [
+            ("/users/sign_in", true),
+            ("wp-login.php?a=b", true),
+            ("issue?error_message=no", true),
+            ("/issues/7", false),
+        ] {
+            assert_eq!(Fields::of_response(Some(location), b"").is_login(), is_login, "{location}");
+        }
         assert_eq!(
             listed(&Fields::of_response(Some("http://a/b/9?c=1#d"), b"")),
-            "location.1=b location.2=9 location.c=1"
+            "location=/ location.1=b location.2=9 location.c=1"
         );
     }
 }

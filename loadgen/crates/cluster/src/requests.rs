@@ -125,6 +125,8 @@ pub struct Write {
     pub is_ok: bool,
     /// The status of its response.
     pub status: Option<u16>,
+    /// Whether that has redirected.
+    pub is_redirected: bool,
     /// Its placeholder `key`.
     pub key: Option<u32>,
     /// What it has sent and received, such as `form.title` and `response.id`.

@@ -14,7 +14,7 @@ use loadgen_scenario::custom::Engine;
 
 use crate::{
     Result, Row,
-    catalog::{Table, Type},
+    catalog::{Column, Table, Type},
     client::{Client, Line, cells},
     sql::Sql,
 };
@@ -80,7 +80,7 @@ fn hash(table: usize, line: &[u8]) -> u64 {
 /// Selects the beginning of each value as text. The table is `t`.
 fn select(sql: Sql, table: &Table) -> String {
     let values = table.columns.iter().enumerate().map(|(index, column)| {
-        let name = format!("t.{}", sql.name(&column.name));
+        let name = sql.column("t", column);
         let value = match (column.kind, sql.0) {
             (Type::Other, _) => "NULL".to_owned(),
             (Type::Binary, Engine::Postgres) => format!("encode(substr({name}, 1, 32), 'hex')"),
@@ -98,6 +98,18 @@ fn select(sql: Sql, table: &Table) -> String {
 fn serial(sql: Sql, table: &Table) -> Option<String> {
     let [key] = table.key() else { return None };
     (table.columns[*key].kind == Type::Integer).then(|| format!("t.{}", sql.name(&table.columns[*key].name)))
+}
+
+/// The column that says when a row was created.
+fn created(sql: Sql, table: &Table) -> Option<String> {
+    let is_created =
+        |column: &&Column| ["creat", "insert"].iter().any(|stem| column.name.to_lowercase().contains(stem));
+    table
+        .columns
+        .iter()
+        .filter(|column| column.kind == Type::Time)
+        .find(is_created)
+        .map(|column| sql.column("t", column))
 }
 
 impl Capture {
@@ -127,7 +139,10 @@ impl Capture {
     pub(crate) async fn sample(&mut self, client: Client<'_>) -> Result<u64> {
         let sql = client.sql();
         let queries = Vec::from_iter(self.tables.iter().zip(&self.queries).map(|(table, query)| {
-            let order = serial(sql, table).map(|key| format!(" ORDER BY {key} DESC")).unwrap_or_default();
+            let order = serial(sql, table)
+                .or_else(|| created(sql, table))
+                .map(|key| format!(" ORDER BY {key} DESC"))
+                .unwrap_or_default();
             Some(format!("{}{order} LIMIT {SAMPLE}", query.as_ref()?))
         }));
         let mut digest = 0_u64;

@@ -14,7 +14,7 @@ pub(crate) const MAX_ID: i64 = 1_000_000_000;
 /// For each engine: the columns, the columns of unique indexes with the primary one first, and the foreign keys.
 const POSTGRES: [&str; 3] = [
     "SELECT n.nspname, c.relname, a.attname, CASE t.typtype WHEN 'e' THEN 'enum' ELSE coalesce(b.typname, t.typname) END AS type,
-            pg_get_expr(d.adbin, d.adrelid)
+            CASE WHEN a.attidentity <> '' THEN 'nextval()' ELSE pg_get_expr(d.adbin, d.adrelid) END AS initial
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
      JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_type b ON b.oid = t.typbasetype
      LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
@@ -32,7 +32,8 @@ const POSTGRES: [&str; 3] = [
      WHERE f.contype = 'f' AND cardinality(f.conkey) = 1",
 ];
 const MYSQL: [&str; 3] = [
-    "SELECT NULL, table_name, column_name, IF(column_type = 'tinyint(1)', 'bool', data_type), column_default
+    "SELECT NULL, table_name, column_name, CASE column_type WHEN 'tinyint(1)' THEN 'bool' WHEN 'bit(1)' THEN 'boolean bit' ELSE data_type END,
+            IF(extra LIKE '%auto_increment%', 'nextval()', column_default)
      FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name IN
        (SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_type LIKE '%TABLE')
      ORDER BY BINARY table_name, ordinal_position",
@@ -72,6 +73,8 @@ pub(crate) struct Column {
     pub(crate) kind: Type,
     /// What the engine calls its type.
     pub(crate) type_name: String,
+    /// Whether a sequence fills it.
+    pub(crate) is_serial: bool,
     /// Its default, if that is a constant.
     pub(crate) default: Cell,
     /// The indexes of the table and of the column to which a foreign key ties it.
@@ -88,6 +91,11 @@ pub(crate) struct Table {
     pub(crate) unique: Vec<Vec<usize>>,
 }
 
+impl Column {
+    /// The name of the type `bit(1)` of MySQL.
+    pub(crate) const BIT: &str = "boolean bit";
+}
+
 impl Type {
     fn named(name: &str) -> Self {
         let name = name.to_lowercase();
@@ -99,7 +107,7 @@ impl Type {
             () if has("numeric decimal float double real") => Self::Decimal,
             () if has("enum") => Self::Enum,
             () if has("date time") => Self::Time,
-            () if has("char text clob uuid string") || name.is_empty() => Self::Text,
+            () if has("char text clob uuid string varbinary") || name.is_empty() => Self::Text,
             () if has("binary blob bytea") => Self::Binary,
             () => Self::Other,
         }
@@ -130,6 +138,7 @@ impl Table {
 /// The value of a default such as `'new'::text`, as a row has it.
 fn constant(engine: Engine, default: &str) -> Cell {
     let text = default.split("::").next().unwrap_or_default().trim_matches(['(', ')']);
+    let text = text.strip_prefix("b'").unwrap_or(text);
     match (text.trim_matches(['\'', '"']), engine) {
         (plain, _) if plain.contains('(') || text.eq_ignore_ascii_case("null") => None,
         (plain, Engine::Sqlite)
@@ -162,11 +171,13 @@ fn assemble(engine: Engine, columns: &[Row], indexes: &[Row], foreign: &[Row]) -
             let [schema, Some(name), Some(column), kind, default] = &row[..] else { continue };
             (table.schema, table.name) = (own(schema), name.clone());
             let type_name = kind.clone().unwrap_or_default();
+            let is_serial = default.as_ref().is_some_and(|default| default.starts_with("nextval("));
             let default = default.as_deref().and_then(|default| constant(engine, default));
             table.columns.push(Column {
                 name: column.clone(),
                 kind: Type::named(&type_name),
                 type_name,
+                is_serial,
                 default,
                 references: None,
             });

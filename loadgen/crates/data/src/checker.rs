@@ -1,7 +1,7 @@
 //! Checks rules at rest. Wrong rows are reported once and then remembered, so that a run can go on with the same data.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     io,
     path::Path,
     time::{Duration, SystemTime},
@@ -14,12 +14,14 @@ use crate::{
     Access, DataError, Result, Row,
     client::{Client, cells},
     sql::{Sql, subquery},
-    violations::{Sent, Violation, Wrong, Wrongs, describe, group},
+    violations::{Copies, Sent, Violation, Wrong, Wrongs, describe, group},
     writes::Writes,
 };
 
 /// How many rows may violate a learned rule before the load.
 const MAX_BEFORE: usize = 20_000;
+/// How many values of an acknowledged rule are read before the load.
+const MAX_OLDER: usize = 1_000_000;
 /// How many new rows of a rule one check reads.
 const MAX_NEW: usize = 1000;
 /// For how long a duplicate has to stay.
@@ -45,8 +47,10 @@ pub struct Checker {
     writes: Writes,
     /// For each rule, the wrong rows that were there before the load, or have been reported.
     remembered: Vec<HashSet<String>>,
-    /// The rules that have been reported as findings of their own.
-    reported: BTreeSet<usize>,
+    /// The rules that have been reported as findings of their own, each with its group.
+    reported: BTreeMap<usize, Vec<usize>>,
+    /// For each acknowledged rule, the values before the load. Another run may have sent the same.
+    older: Vec<Copies>,
     /// When the load began.
     began: (Instant, SystemTime),
 }
@@ -61,13 +65,14 @@ impl Checker {
     }
 
     pub(crate) fn with(databases: Vec<Database>, rules: Vec<DataRule>, writes: Writes) -> Self {
-        let remembered = vec![HashSet::new(); rules.len()];
+        let (remembered, older) = (vec![HashSet::new(); rules.len()], vec![Copies::default(); rules.len()]);
         Self {
             databases,
             rules,
             writes,
             remembered,
-            reported: BTreeSet::new(),
+            older,
+            reported: BTreeMap::new(),
             began: (Instant::now(), SystemTime::now()),
         }
     }
@@ -77,12 +82,30 @@ impl Checker {
     /// # Errors
     /// If a database cannot be read, a query fails, or too many rows violate a rule.
     pub async fn begin(&mut self, access: &dyn Access) -> Result<()> {
+        for database in &self.databases {
+            let own =
+                self.rules.iter().enumerate().filter(|(_, rule)| {
+                    rule.database == database.label && rule.kind == RuleKind::Acknowledged
+                });
+            let (own, queries): (Vec<_>, Vec<_>) = own
+                .map(|(index, rule)| {
+                    (index, format!("SELECT * FROM {} LIMIT {MAX_OLDER}", subquery(&rule.query)))
+                })
+                .unzip();
+            own.iter().for_each(|index| self.older[*index] = Copies::default());
+            let read = Client { access, database }.stream(&queries, |line| {
+                self.older[own[line.query]].add(&cells(database.engine, line.bytes))
+            });
+            read.await.map_err(|error| blame(error, |query| &self.rules[own[query]]))?;
+        }
+        self.remember(access).await
+    }
+
+    async fn remember(&mut self, access: &dyn Access) -> Result<()> {
         for (index, rows) in self.examine(access, MAX_BEFORE + 1).await? {
             let DataRule { name, support, .. } = &self.rules[index];
             if support.is_some() && rows.len() > MAX_BEFORE {
-                let reason = format!(
-                    "more than {MAX_BEFORE} rows violate it before the load; narrow or remove the rule"
-                );
+                let reason = format!("more than {MAX_BEFORE} rows violate it before the load");
                 return Err(DataError::Rule { name: name.clone(), reason });
             }
             self.remembered[index].extend(rows.into_iter().filter(|_| support.is_some()).map(|row| row.text));
@@ -104,14 +127,24 @@ impl Checker {
         self.began.0
     }
 
-    /// The rules whose queries work, and return few enough rows to be remembered.
-    pub(crate) async fn usable(mut self, access: &dyn Access) -> Result<Vec<DataRule>> {
+    /// The rules that have had something to look at.
+    pub fn reached(&self) -> impl Iterator<Item = &DataRule> {
+        self.rules.iter().filter(|rule| Sent::new(rule, &self.writes.all).is_reached())
+    }
+
+    /// The rules whose queries work, and return few enough rows to be remembered. The others get a note.
+    pub(crate) async fn usable(
+        mut self,
+        access: &dyn Access,
+        notes: &mut Vec<String>,
+    ) -> Result<Vec<DataRule>> {
         loop {
-            match self.begin(access).await {
+            match self.remember(access).await {
                 Ok(()) => return Ok(self.rules),
-                Err(DataError::Rule { name, .. }) => {
+                Err(DataError::Rule { name, reason }) => {
+                    notes.push(format!("the rule {name} is left out: {reason}"));
                     self.rules.retain(|rule| rule.name != name);
-                    self.remembered = vec![HashSet::new(); self.rules.len()];
+                    self = Self::with(self.databases, self.rules, self.writes);
                 }
                 Err(error) => return Err(error),
             }
@@ -131,21 +164,14 @@ impl Checker {
                 query(client.sql(), &self.rules[*index], sent, self.remembered[*index].len() + most)
             }));
             let mut results = vec![(Vec::new(), Vec::<Row>::new()); own.len()];
-            if !own.is_empty() {
-                let read = client.stream(&queries, |line| {
-                    let (header, rows) = &mut results[line.query];
-                    header.extend_from_slice(&line.header[header.len()..]);
-                    rows.push(cells(database.engine, line.bytes));
-                });
-                read.await.map_err(|error| match error {
-                    DataError::Query { index, reason, .. } => {
-                        DataError::Rule { name: self.rules[own[index].0].name.clone(), reason }
-                    }
-                    other => other,
-                })?;
-            }
+            let read = client.stream(&queries, |line| {
+                let (header, rows) = &mut results[line.query];
+                header.extend_from_slice(&line.header[header.len()..]);
+                rows.push(cells(database.engine, line.bytes));
+            });
+            read.await.map_err(|error| blame(error, |query| &self.rules[own[query].0]))?;
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
-                let mut new = sent.wrong(&header, &rows);
+                let mut new = sent.wrong(&header, &rows, &self.older[*index]);
                 new.retain(|row| !self.remembered[*index].contains(&row.text));
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));
             }
@@ -174,8 +200,10 @@ impl Checker {
                     waiting.note(&wrongs, asked);
                     self.report_due(&mut wrongs, &waiting, asked, patience.rows, report);
                     // Work in the background may keep some row or other in progress.
-                    let only_flickers = asked - waiting.began > patience.rows
-                        && waiting.older(&wrongs, asked, KNOWN_PATIENCE).is_empty();
+                    let waited = asked.saturating_duration_since(waiting.progressed);
+                    let only_flickers = waited > 2 * patience.rows + PAUSES[1]
+                        || (waited > patience.rows
+                            && waiting.older(&wrongs, asked, KNOWN_PATIENCE).is_empty());
                     if wrongs.is_empty() || only_flickers {
                         return Ok(true);
                     }
@@ -198,8 +226,8 @@ impl Checker {
         report: &mut dyn FnMut(Violation),
     ) {
         let lasting = waiting.older(wrongs, now, KNOWN_PATIENCE.min(limit));
-        for group in group(&self.rules, &lasting) {
-            let (first, is_known) = (group[0], self.reported.contains(&group[0]));
+        for group in group(&self.rules, &lasting, &self.reported) {
+            let (first, is_known) = (group[0], self.reported.contains_key(&group[0]));
             // While a backlog drains, rows that are late may yet be put right.
             let is_due = |row: &&Wrong| match waiting.since[&(first, row.text.clone())] {
                 _ if is_known => true,
@@ -214,7 +242,8 @@ impl Checker {
             else {
                 continue;
             };
-            if self.reported.insert(first) {
+            if !is_known {
+                self.reported.insert(first, group.clone());
                 let began_s =
                     self.began.1.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64();
                 let at_s = (since - self.began.0).as_secs_f64();
@@ -274,6 +303,14 @@ impl Waiting {
             )
         });
         older.filter(|(_, rows)| !rows.is_empty()).collect()
+    }
+}
+
+/// Names the rule of a query that has failed.
+fn blame<'a>(error: DataError, rule: impl Fn(usize) -> &'a DataRule) -> DataError {
+    match error {
+        DataError::Query { index, reason, .. } => DataError::Rule { name: rule(index).name.clone(), reason },
+        other => other,
     }
 }
 

@@ -4,19 +4,24 @@
 
 use std::{
     hash::{BuildHasher as _, RandomState},
-    path::Path,
+    time::Duration,
 };
 
 use loadgen_cluster::exec::Stream;
 use loadgen_scenario::custom::{Database, Engine};
 use parking_lot::Mutex;
-use rusqlite::{Connection, OpenFlags, types::ValueRef};
-use tokio::sync::mpsc;
+use rusqlite::{Connection, InterruptHandle, OpenFlags, types::ValueRef};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout},
+};
 
 use crate::{Access, DataError, Result, Row, sql::Sql};
 
 /// How much of a client's standard error is kept, bytes.
 const MAX_ERROR: usize = 2000;
+/// How often a query of SQLite is looked after.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Prints the first of these variables that is set, or the content of the file that `NAME_FILE` names.
 const SECRET: &str = r#"secret() {
@@ -119,6 +124,9 @@ impl Client<'_> {
 
     /// Runs queries on one snapshot, which they cannot change. The first error ends the call.
     pub(crate) async fn stream(self, queries: &[String], each: impl FnMut(Line<'_>) + Send) -> Result<()> {
+        if queries.is_empty() {
+            return Ok(());
+        }
         // No value can pass for it.
         let marker = format!("veil-{:016x}-", RandomState::new().hash_one(0));
         let reader = Mutex::new(Reader {
@@ -225,28 +233,46 @@ impl Client<'_> {
         }
         let (sender, mut receiver) = mpsc::channel(4);
         let (queries, marker) = (queries.to_vec(), marker.to_owned());
+        // Only a writer can apply the journal.
+        let connection =
+            Connection::open_with_flags(folder.path().join("copy"), OpenFlags::SQLITE_OPEN_READ_WRITE);
+        let connection = connection.map_err(|error| self.unreachable(error.to_string()))?;
+        let (running, began) = (Interrupt(connection.get_interrupt_handle()), Instant::now());
         let reading = tokio::task::spawn_blocking(move || {
             let send = |stream, bytes| sender.blocking_send((stream, bytes)).is_ok();
-            let read =
-                query_file(&folder.path().join("copy"), &queries, &marker, |bytes| send(Stream::Out, bytes));
+            let read = query_file(&connection, &queries, &marker, |bytes| send(Stream::Out, bytes));
             read.map_or_else(|error| i32::from(send(Stream::Err, error.to_string().into_bytes())), |()| 0)
         });
-        while let Some((stream, bytes)) = receiver.recv().await {
-            sink(stream, &bytes);
+        loop {
+            match timeout(POLL_INTERVAL, receiver.recv()).await {
+                Ok(Some((stream, bytes))) => sink(stream, &bytes),
+                Ok(None) => break,
+                Err(_) if self.access.is_stopped() || began.elapsed() > self.access.timeout() => {
+                    running.0.interrupt()
+                }
+                Err(_) => {}
+            }
         }
         Ok(reading.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic())))
     }
 }
 
+/// Ends the query of a connection when it is dropped.
+struct Interrupt(InterruptHandle);
+
+impl Drop for Interrupt {
+    fn drop(&mut self) {
+        self.0.interrupt();
+    }
+}
+
 /// Prints the results as a client would, for as long as `print` takes them.
 fn query_file(
-    path: &Path,
+    connection: &Connection,
     queries: &[String],
     marker: &str,
     print: impl Fn(Vec<u8>) -> bool,
 ) -> rusqlite::Result<()> {
-    // Only a writer can apply the journal.
-    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     connection.query_row("SELECT count(*) FROM sqlite_master", [], |_| Ok(()))?;
     for (index, query) in queries.iter().enumerate() {
         print(format!("{marker}{index}\n").into_bytes());

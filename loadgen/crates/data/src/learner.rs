@@ -62,6 +62,9 @@ impl Learner {
     pub async fn begin(&mut self, access: &dyn Access) -> Result<()> {
         let Found { databases, notes } = discover(access, &self.named).await?;
         self.notes = notes;
+        // The rows of logins are there before the load.
+        self.writes.update()?;
+        self.writes.all.clear();
         let mut empty = Vec::new();
         for database in databases {
             match self.capture(Client { access, database: &database }).await {
@@ -156,6 +159,10 @@ impl Learner {
         }
         self.note_rare_writes();
         rules.sort_by_key(|rule| rule.kind);
+        self.notes.extend(
+            (rules.len() > MAX_RULES)
+                .then(|| format!("only the first {MAX_RULES} of {} rules are kept", rules.len())),
+        );
         rules.truncate(MAX_RULES);
         let labels = Vec::from_iter(databases.iter().map(|one| &*one.label)).join(" or ");
         let nothing = self.nothing(&match rows {
@@ -166,11 +173,15 @@ impl Learner {
                 counted(rows as u64, "row")
             ),
         });
-        let rules = Checker::with(databases.clone(), rules, self.writes).usable(access).await?;
+        let rules =
+            Checker::with(databases.clone(), rules, self.writes).usable(access, &mut self.notes).await?;
         if rules.is_empty() {
             return Err(nothing);
         }
-        databases.retain(|database| rules.iter().any(|rule| rule.database == database.label));
+        // The scenario has its own, with their secrets.
+        databases.retain(|database| {
+            !self.named.contains(database) && rules.iter().any(|rule| rule.database == database.label)
+        });
         let tables = [
             (
                 "database",
@@ -179,7 +190,11 @@ impl Learner {
             ("rule", Table::from_iter(rules.iter().map(|one| (one.name.clone(), one.to_table().into())))),
         ];
         Ok(Learned {
-            tables: tables.into_iter().map(|(key, table)| (key.to_owned(), table.into())).collect(),
+            tables: tables
+                .into_iter()
+                .filter(|(_, table)| !table.is_empty())
+                .map(|(key, table)| (key.to_owned(), table.into()))
+                .collect(),
             notes: self.notes,
         })
     }

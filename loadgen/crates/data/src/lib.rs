@@ -18,7 +18,7 @@ mod tests;
 mod violations;
 mod writes;
 
-use std::{io, path::PathBuf};
+use std::{io, path::PathBuf, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{
@@ -58,6 +58,9 @@ pub trait Access {
         input: &'a [u8],
         sink: Sink<'a>,
     ) -> LocalBoxFuture<'a, Result<i32, DriverError>>;
+
+    /// How long one call of a database may take.
+    fn timeout(&self) -> Duration;
 
     /// Whether the run is to end.
     fn is_stopped(&self) -> bool;

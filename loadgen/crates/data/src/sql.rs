@@ -2,7 +2,10 @@
 
 use loadgen_scenario::custom::Engine;
 
-use crate::{Cell, catalog::Table};
+use crate::{
+    Cell,
+    catalog::{Column, Table},
+};
 
 /// The dialect of an engine.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +26,13 @@ impl Sql {
     pub(crate) fn table(self, table: &Table) -> String {
         let schema = table.schema.iter().map(|schema| self.name(schema) + ".");
         schema.chain([self.name(&table.name)]).collect()
+    }
+
+    /// A column of the table that a query calls `alias`.
+    pub(crate) fn column(self, alias: &str, column: &Column) -> String {
+        let name = format!("{alias}.{}", self.name(&column.name));
+        // MySQL prints and compares a bit as a byte.
+        if column.type_name == Column::BIT { format!("({name} + 0)") } else { name }
     }
 
     pub(crate) fn text(self, expression: &str) -> String {

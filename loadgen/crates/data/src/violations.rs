@@ -1,10 +1,13 @@
 //! Turns the rows that queries return into violations: how harmful each is, and which have the same cause. No I/O.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+};
 
 use loadgen_cluster::requests::Write;
 use loadgen_record::{properties::Harm, quantity::counted};
-use loadgen_scenario::custom::{DataRule, RuleKind};
+use loadgen_scenario::custom::{DataRule, RuleKind, is_secret_name};
 
 use crate::{Cell, Row};
 
@@ -42,6 +45,26 @@ pub(crate) struct Wrong {
     pub(crate) is_duplicate: bool,
 }
 
+/// How often each value is stored, by its hash.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Copies(HashMap<u64, u32>);
+
+impl Copies {
+    /// A second column says whether a row is in a state in which it counts as a copy.
+    pub(crate) fn add(&mut self, row: &[Cell]) {
+        let counts = row.get(1).is_none_or(|flag| matches!(flag.as_deref(), Some("1" | "t")));
+        *self.0.entry(hash(row[0].as_deref().unwrap_or_default())).or_default() += u32::from(counts);
+    }
+
+    fn of(&self, value: &str) -> Option<usize> {
+        self.0.get(&hash(value)).map(|count| *count as usize)
+    }
+}
+
+fn hash(value: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
 /// The writes of a rule's request, by the value of its field.
 pub(crate) struct Sent<'a> {
     rule: &'a DataRule,
@@ -71,36 +94,39 @@ impl<'a> Sent<'a> {
     /// The write that has acknowledged a value.
     fn success(&self, value: &str) -> Option<usize> {
         self.by_value.get(value)?.iter().copied().find(|index| {
-            let Write { is_ok, status, .. } = self.writes[*index];
+            let Write { is_ok, status, is_redirected, .. } = self.writes[*index];
             is_ok
+                && (is_redirected || !self.rule.redirects)
                 && (self.rule.status.is_empty()
                     || status.is_some_and(|status| self.rule.status.contains(&status.into())))
         })
     }
 
-    /// What is wrong with the rows that a query has returned.
-    pub(crate) fn wrong(&self, header: &[String], rows: &[Row]) -> Vec<Wrong> {
+    /// Whether the rule has anything to look at.
+    pub(crate) fn is_reached(&self) -> bool {
+        self.rule.kind != RuleKind::Acknowledged || !self.by_value.is_empty()
+    }
+
+    /// What is wrong with the rows that a query has returned. `older` has the copies of each value before the load.
+    pub(crate) fn wrong(&self, header: &[String], rows: &[Row], older: &Copies) -> Vec<Wrong> {
         match self.rule.kind {
-            RuleKind::Acknowledged => self.miscounted(rows),
+            RuleKind::Acknowledged => self.miscounted(rows, older),
             _ => rows.iter().map(|row| self.attribute(header, row)).collect(),
         }
     }
 
-    /// A second column says whether a row is in a state in which it counts as a copy.
-    fn miscounted(&self, rows: &[Row]) -> Vec<Wrong> {
-        let mut copies = HashMap::<&str, usize>::new();
-        for row in rows {
-            let counts = row.get(1).is_none_or(|flag| matches!(flag.as_deref(), Some("1" | "t")));
-            *copies.entry(row[0].as_deref().unwrap_or_default()).or_default() += usize::from(counts);
-        }
+    fn miscounted(&self, rows: &[Row], older: &Copies) -> Vec<Wrong> {
+        let mut copies = Copies::default();
+        rows.iter().for_each(|row| copies.add(row));
         let field = self.rule.source.as_ref().map_or("", |source| &source.field);
         let wrong = self.latest().into_iter().filter_map(|value| {
             let (success, writes) = (self.success(value), &self.by_value[value]);
-            let (what, is_duplicate) = match copies.get(value) {
-                None if success.is_some() => ("no row".to_owned(), false),
-                Some(count) if *count > writes.len() => (format!("{count} rows"), true),
-                _ => return None,
-            };
+            let (what, is_duplicate) =
+                match copies.of(value).map(|count| count.saturating_sub(older.of(value).unwrap_or(0))) {
+                    None if success.is_some() => ("no row".to_owned(), false),
+                    Some(count) if count > writes.len() => (format!("{count} rows"), true),
+                    _ => return None,
+                };
             let harm = if success.is_some() { Harm::Acknowledged } else { Harm::Inconsistent };
             Some(Wrong {
                 text: format!("{what} for {field} = {}", shown(Some(value))),
@@ -125,7 +151,11 @@ impl<'a> Sent<'a> {
             None if !is_duplicate && (write.is_some() || is_unanswered) => Harm::Leftover,
             _ => Harm::Inconsistent,
         };
-        let cells = header.iter().zip(row).map(|(name, cell)| format!("{name} = {}", shown(cell.as_deref())));
+        let cells = header.iter().zip(row).map(|(name, cell)| match cell {
+            // It still has to tell the rows apart.
+            Some(secret) if is_secret_name(name) => format!("{name} = #{:04x}", hash(secret) as u16),
+            _ => format!("{name} = {}", shown(cell.as_deref())),
+        });
         Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate }
     }
 }
@@ -147,7 +177,12 @@ fn harm(rows: &[Wrong]) -> Harm {
 }
 
 /// Groups the violated rules by their causes. Each group begins with its most harmful rule, and so do the groups.
-pub(crate) fn group(rules: &[DataRule], wrongs: &Wrongs) -> Vec<Vec<usize>> {
+/// A rule that was `reported` only explains the rules that it did then, so that no other is violated unseen.
+pub(crate) fn group(
+    rules: &[DataRule],
+    wrongs: &Wrongs,
+    reported: &BTreeMap<usize, Vec<usize>>,
+) -> Vec<Vec<usize>> {
     let mut order = Vec::from_iter(wrongs.keys().copied());
     order.sort_by_key(|rule| (harm(&wrongs[rule]), rules[*rule].kind));
     let explains = |first: usize, other: usize| {
@@ -162,7 +197,11 @@ pub(crate) fn group(rules: &[DataRule], wrongs: &Wrongs) -> Vec<Vec<usize>> {
     };
     let mut groups = Vec::<Vec<usize>>::new();
     for rule in order {
-        match groups.iter_mut().find(|group| group.iter().any(|first| explains(*first, rule))) {
+        let is_open = |group: &[usize]| reported.get(&group[0]).is_none_or(|earlier| earlier.contains(&rule));
+        match groups
+            .iter_mut()
+            .find(|group| is_open(group) && group.iter().any(|first| explains(*first, rule)))
+        {
             Some(group) => group.push(rule),
             None => groups.push(vec![rule]),
         }

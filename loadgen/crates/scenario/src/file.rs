@@ -115,7 +115,11 @@ impl ScenarioText {
         let name = path.display().to_string();
         let source = Source { file: &name, text: &text };
         let parsed = source.parse()?;
-        crate::custom::data::read(&Section::root(&source, &parsed, &["database", "rule"])?, &[])?;
+        let own: toml::Table = self.text.parse().unwrap_or_default();
+        let named =
+            own.get("database").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::keys);
+        let root = Section::root(&source, &parsed, &["database", "rule"])?;
+        crate::custom::data::read(&root, &[], &Vec::from_iter(named.map(String::as_str)))?;
         Ok(self.add_tables(&format!("--rules {name}"), text.parse().unwrap_or_default()))
     }
 

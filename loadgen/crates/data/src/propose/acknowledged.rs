@@ -29,6 +29,9 @@ pub(super) struct Match {
     /// The index of the first success among all writes.
     first: usize,
     status: BTreeSet<u32>,
+    redirects: bool,
+    /// Whether the match of its parent and the rules between both tables imply it.
+    pub(super) is_implied: bool,
 }
 
 /// The successes of one request.
@@ -82,7 +85,7 @@ impl<'a> Request<'a> {
     }
 }
 
-/// The best match for each request and table, without those that others imply.
+/// The best match for each request and table.
 pub(super) fn find(facts: &[Facts], links: &[Link], written: &Written) -> Vec<Match> {
     let mut requests = BTreeMap::<&str, Request>::new();
     for (first, write) in written.writes.iter().enumerate().filter(|(_, write)| write.is_ok) {
@@ -129,7 +132,17 @@ pub(super) fn find(facts: &[Facts], links: &[Link], written: &Written) -> Vec<Ma
                         request.writes.iter().filter_map(|write| write.status).map(u32::from).collect();
                     all.push((
                         is_linked,
-                        Match { source, table, column, subset, rows, first: request.first, status },
+                        Match {
+                            source,
+                            table,
+                            column,
+                            subset,
+                            rows,
+                            is_implied: false,
+                            first: request.first,
+                            status,
+                            redirects: request.writes.iter().all(|write| write.is_redirected),
+                        },
                     ));
                 }
             }
@@ -172,12 +185,11 @@ fn choose(mut all: Vec<(bool, Match)>, facts: &[Facts], links: &[Link]) -> Vec<M
                     && link.covers(&Vec::from_iter(one.rows.clone()))
             })
         };
-        let implies = |other: &Match| {
-            (other.table == one.table && !other.rows.is_disjoint(&one.rows))
-                || (other.source.request == one.source.request && has_parent(other.table))
-        };
-        if !chosen.iter().any(implies) {
-            chosen.push(one);
+        if chosen.iter().all(|other| other.table != one.table || other.rows.is_disjoint(&one.rows)) {
+            let is_implied = chosen
+                .iter()
+                .any(|other| other.source.request == one.source.request && has_parent(other.table));
+            chosen.push(Match { is_implied, ..one });
         }
     }
     chosen
@@ -214,7 +226,11 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
             source: Some(one.source.clone()),
             support: one.rows.len(),
         };
-        DataRule { status: one.status.iter().copied().collect(), ..context.rule(draft) }
+        DataRule {
+            status: one.status.iter().copied().collect(),
+            redirects: one.redirects,
+            ..context.rule(draft)
+        }
     };
-    context.matches.iter().map(rule).collect()
+    context.matches.iter().filter(|one| !one.is_implied).map(rule).collect()
 }

@@ -101,9 +101,14 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                 facts.inserted.iter().map(|row| (number(row, column) / TOLERANCE).round() as i64),
             );
             let mut old = facts.changes.removed.iter().filter_map(|row| changed.get(row[key].as_deref()?));
-            if new.len() < 2 && !old.any(|delta| delta.abs() > TOLERANCE) {
+            let has_moved = old.any(|delta| delta.abs() > TOLERANCE);
+            if new.len() < 2 && !has_moved {
                 continue;
             }
+            // A column with two values is only explained by a plain count.
+            let is_telling = |parts: &Vec<(&Term, f64)>| {
+                has_moved || new.len() > 2 || matches!(parts[..], [(Term { summed: None, .. }, _)])
+            };
             let explains = |parts: &Vec<(&Term, f64)>| {
                 let sum = |key: &str| {
                     parts.iter().map(|(term, sign)| sign * term.deltas.get(key).unwrap_or(&0.0)).sum::<f64>()
@@ -126,7 +131,21 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                     .iter()
                     .any(|word| is_word_for(word, &context.facts[parts[0].0.link.child].table.name))
             };
-            match single.chain(pairs).filter(explains).min_by_key(|parts| (parts.len(), !is_named(parts))) {
+            // `num_repos` does not count the watchers, even if each repository has one.
+            let names_a_table = words(facts.name(column)).iter().any(|word| {
+                context.facts.iter().any(|other| {
+                    other.table.name != facts.table.name
+                        && !other.inserted.is_empty()
+                        && is_word_for(word, &other.table.name)
+                })
+            });
+            match single
+                .chain(pairs)
+                .filter(is_telling)
+                .filter(explains)
+                .filter(|parts| !names_a_table || is_named(parts))
+                .min_by_key(|parts| (parts.len(), !is_named(parts)))
+            {
                 Some(parts) => rules.push(adds_up(context, (table, key, column), &parts)),
                 None => rules.extend(
                     is_conserved(facts, &changed).then(|| conserved(context, table, column, changed.len())),

@@ -68,12 +68,18 @@ pub(super) fn find(facts: &[Facts], ids: &Range<i64>) -> Vec<Link> {
     let mut links = Vec::<Link>::new();
     let mut parents =
         Vec::from_iter((0..facts.len()).filter(|table| !facts[*table].changes.added.is_empty()));
-    // Of `users` and `admin_users`, a `user_id` rather means the first.
-    parents.sort_by_key(|table| facts[*table].table.name.len());
+    // A sequence shows whose key it is. Of `users` and `admin_users`, a `user_id` rather means the first.
+    parents.sort_by_key(|table| {
+        (!facts[*table].table.columns.iter().any(|column| column.is_serial), facts[*table].table.name.len())
+    });
     for (parent, key) in parents
         .into_iter()
         .flat_map(|parent| own_keys(facts, parent).into_iter().map(move |key| (parent, key)))
     {
+        // It shares the key of another table.
+        if links.iter().any(|link| (link.child, link.column) == (parent, key)) {
+            continue;
+        }
         let of_parent = &facts[parent];
         let mut keys = HashMap::<&str, Option<usize>>::from_iter(
             of_parent.changes.added.iter().filter_map(|row| Some((row[key].as_deref()?, None))),
@@ -120,11 +126,7 @@ pub(super) fn find(facts: &[Facts], ids: &Range<i64>) -> Vec<Link> {
                         && other.parents == parents
                         && parents.iter().any(Option::is_some)
                 };
-                // Tables that share their keys are linked in one direction only.
-                let is_mutual = |other: &Link| {
-                    (other.child, other.column, other.parent, other.key) == (parent, key, child, column)
-                };
-                if !links.iter().any(|other| is_repeated(other) || is_mutual(other)) {
+                if !about.is_serial && !links.iter().any(is_repeated) {
                     links.push(Link {
                         child,
                         column,

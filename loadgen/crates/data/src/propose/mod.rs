@@ -45,8 +45,10 @@ struct Context<'a> {
 
 /// The rules, by their kinds.
 pub(crate) fn propose(written: &Written) -> Vec<DataRule> {
-    let sql = Sql(written.database.engine);
-    let facts = Vec::from_iter(written.tables.iter().map(|(table, changes)| Facts::new(sql, table, changes)));
+    let (sql, unchanged) = (Sql(written.database.engine), Changes::default());
+    let facts = Vec::from_iter(written.tables.iter().map(|(table, changes)| {
+        Facts::new(sql, table, if names::is_transient(&table.name) { &unchanged } else { changes })
+    }));
     let links = links::find(&facts, &written.ids);
     let matches = acknowledged::find(&facts, &links, written);
     let context = Context { written, sql, facts, links, matches };
@@ -86,6 +88,7 @@ impl Context<'_> {
             query,
             source,
             status: Vec::new(),
+            redirects: false,
             support: Some(support as u32),
             accept: None,
         }

@@ -15,6 +15,11 @@ pub(super) fn has_word(name: &str, list: &str) -> bool {
     words(name).iter().any(|word| list.split(' ').any(|listed| listed == word))
 }
 
+/// Whether the last word of a name, apart from `id` or `code`, is in such a list.
+pub(super) fn ends_with(name: &str, list: &str) -> bool {
+    words(name).iter().rfind(|word| !has_word(word, "id code")).is_some_and(|last| has_word(last, list))
+}
+
 /// Whether a word of a name begins with one of a list.
 pub(super) fn has_stem(name: &str, list: &str) -> bool {
     words(name).iter().any(|word| list.split(' ').any(|stem| word.starts_with(stem)))
@@ -38,6 +43,19 @@ pub(super) fn refers_to(column: &str, table: &str) -> bool {
     })
 }
 
+/// Whether a table has rows that expire, or that a correct retry writes again.
+pub(super) fn is_transient(table: &str) -> bool {
+    let words = words(table);
+    let singular = |word: &String| word.strip_suffix('s').unwrap_or(word).to_owned();
+    match &Vec::from_iter(words.iter().map(singular))[..] {
+        [.., before, last] if last == "log" || last == "trail" => {
+            has_word(before, "acces action activity audit error event request system")
+        }
+        [.., last] => has_word(last, "attempt audit log nonce session token") || last.ends_with("cache"),
+        [] => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #[test]
@@ -54,5 +72,15 @@ mod tests {
         ] {
             assert_eq!(super::refers_to(column, table), expected, "{column} {table}");
         }
+        let tables = [
+            "django_session",
+            "payment_attempts",
+            "AuditLog",
+            "objectcache",
+            "time_logs",
+            "catalog",
+            "orders",
+        ];
+        assert_eq!(tables.map(super::is_transient), [true, true, true, true, false, false, false]);
     }
 }

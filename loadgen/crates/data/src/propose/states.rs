@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::{
     MIN_ROWS,
-    names::{has_stem, has_word, words},
+    names::{ends_with, has_stem, has_word, words},
 };
 use crate::{
     Cell, Row,
@@ -81,7 +81,7 @@ impl State {
         if about.kind == Type::Other || table.enforces(&[column]) && !is_set_later {
             return None;
         }
-        let has_states = about.kind == Type::Enum || has_word(name, STATES);
+        let has_states = about.kind == Type::Enum || ends_with(name, STATES);
         let is_presence =
             !has_states && seen().any(Option::is_none) && (is_setback || is_set_later || is_set_at_times);
         let mut state = Self { column, is_presence, resting: BTreeSet::new(), passing: BTreeSet::new() };
@@ -112,7 +112,7 @@ impl State {
             Type::Enum | Type::Text | Type::Integer => {
                 has_states
                     || is_attribute
-                    || has_word(name, KINDS)
+                    || ends_with(name, KINDS)
                     || (is_setback
                         && state.resting.iter().flatten().all(|value| matches!(&**value, "" | "0")))
             }
@@ -165,7 +165,7 @@ impl<'a> Facts<'a> {
 
     /// A column in a query that calls the table `alias`.
     pub(super) fn column(&self, alias: &str, column: usize) -> String {
-        format!("{alias}.{}", self.sql.name(self.name(column)))
+        self.sql.column(alias, &self.table.columns[column])
     }
 
     /// The table in a query.

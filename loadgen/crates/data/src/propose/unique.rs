@@ -7,12 +7,15 @@ use loadgen_scenario::custom::{DataRule, RuleKind, is_secret_name};
 use super::{
     Context, Draft, MIN_ROWS,
     links::Link,
+    names::refers_to,
     states::{Facts, Subset, is_time},
 };
 use crate::{catalog::Type, sql::where_all};
 
 /// How many collisions chance would have caused, for their lack to mean something.
 const MIN_COLLISIONS: f64 = 10.0;
+/// How many values have to repeat in each column of a pair.
+const MIN_REPEATED: usize = 3;
 /// How many pairs of columns of a table get a rule.
 const MAX_PAIRS: usize = 2;
 
@@ -21,7 +24,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
     for (table, facts) in
         context.facts.iter().enumerate().filter(|(_, facts)| facts.inserted.len() >= MIN_ROWS)
     {
-        let matches = || context.matches.iter().filter(move |one| one.table == table);
+        let matches = || context.matches.iter().filter(move |one| one.table == table && !one.is_implied);
         let is_open =
             |column: usize| !facts.table.enforces(&[column]) && matches().all(|one| one.column != column);
         let links = Vec::from_iter(context.links.iter().filter(|link| link.child == table));
@@ -54,15 +57,24 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                 facts.value(*row, *column).is_some_and(|value| !value.is_empty() && !is_time(value))
             })
         };
+        // Each user may have had only one turn so far.
+        let refers = |column: usize| {
+            facts.table.columns[column].references.is_some()
+                || links.iter().any(|link| link.column == column)
+                || context.facts.iter().any(|other| {
+                    other.table.name != facts.table.name && refers_to(facts.name(column), &other.table.name)
+                })
+        };
         let (distinct, repeated): (Vec<_>, Vec<_>) =
             of_type(Type::Integer).filter(is_plain).partition(|column| is_unique(facts, &all, &[*column]));
-        let is_number = |column: &usize| {
-            is_open(*column) && links.iter().all(|link| link.column != *column) && is_dense(facts, *column)
-        };
+        let is_number = |column: &usize| is_open(*column) && !refers(*column) && is_dense(facts, *column);
         rules.extend(distinct.into_iter().filter(is_number).map(|column| rule(&[column])));
 
         let is_text = |column: &usize| {
-            is_open(*column) && !is_secret_name(facts.name(*column)) && is_unique(facts, &all, &[*column])
+            is_open(*column)
+                && !refers(*column)
+                && !is_secret_name(facts.name(*column))
+                && is_unique(facts, &all, &[*column])
         };
         let is_guarded = facts.table.unique.len() > 1
             || facts.table.key().len() > 1
@@ -106,7 +118,9 @@ fn pairs(facts: &Facts, columns: &[usize]) -> Vec<[usize; 2]> {
     let of_column = |column: &usize| {
         let mut counts = HashMap::<_, usize>::new();
         (0..facts.inserted.len()).for_each(|row| *counts.entry(facts.value(row, *column)).or_default() += 1);
-        counts.into_values().map(collisions).sum::<f64>()
+        // One value that repeats, such as 0 for none, belongs to a kind of row. The columns are then not independent.
+        let is_spread = counts.values().filter(|count| **count > 1).count() >= MIN_REPEATED;
+        if is_spread { counts.into_values().map(collisions).sum() } else { 0.0 }
     };
     let (each, all, mut found) = (Vec::from_iter(columns.iter().map(of_column)), facts.all(), Vec::new());
     for (one, other) in
@@ -140,7 +154,7 @@ fn per_parent(context: &Context, link: &Link) -> Option<DataRule> {
     }
     // The request that wrote the child, or else the one that wrote its parent.
     let parents = Vec::from_iter(subset.rows.iter().filter_map(|row| link.parents[*row]));
-    let origin = match context.origin(link.child, &subset.rows) {
+    let origin = match context.origin(link.child, &subset.rows).filter(|own| !own.is_implied) {
         Some(own) => Some((format!("max({})", context.sql.text(&child.column("t", own.column))), child, own)),
         None => context.origin(link.parent, &parents).map(|own| {
             let [column, key] = link.sides(context.sql, &context.facts, ["t", "p"]);

@@ -58,7 +58,12 @@ async fn learn(site: &Site) -> Learned {
     site.execute("INSERT INTO outbox VALUES (100), (101), (102)").await;
     learner.sample(site).await;
     site.execute("DELETE FROM outbox").await;
-    learner.finish(site).await.unwrap()
+    let mut learned = learner.finish(site).await.unwrap();
+    learned.tables.insert(
+        "database".to_owned(),
+        toml::Table::from_iter([("db".to_owned(), site.database.to_table().into())]).into(),
+    );
+    learned
 }
 
 /// As a scenario reads them from their file.
@@ -196,14 +201,29 @@ async fn late_rows_are_no_violation_and_a_reported_rule_costs_little_time() {
             assert!(found.first().is_none_or(|first| first.detail.contains(part)), "{found:#?}");
         }
     }
-    // A rule that only followed another is still a finding when it is violated alone.
-    site.execute(&order(204)[..5].join(";")).await;
-    site.log("order", "r'204", true);
-    let found = check(&site, &mut checker).await;
-    assert!(
-        matches!(&found[..], [Violation { rule, follows: None, .. }] if rule == "orders-has-shipments"),
-        "{found:#?}"
-    );
+    // A rule that only followed another is still a finding when it is violated alone. And a known one hides no other.
+    for (id, statements, expected) in [(204, 5, "orders-has-shipments"), (206, 1, "items-stock-adds-up")] {
+        site.execute(&order(id)[..statements].join(";")).await;
+        site.log("order", &format!("r'{id}"), true);
+        let found = check(&site, &mut checker).await;
+        assert!(
+            matches!(&found[..], [Violation { rule, follows: None, .. }] if rule == expected),
+            "{found:#?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_row_of_an_earlier_run_is_no_second_write_and_a_rule_without_writes_is_not_reached() {
+    let site = Site::sqlite();
+    let learned = learn(&site).await;
+    std::fs::write(site.folder().join(loadgen_cluster::requests::Write::FILE), "").unwrap();
+    let mut checker = begin(&site, &learned).await;
+    let before = checker.reached().count();
+    site.execute(&order(200).join(";").replace("r''200", "r''100")).await;
+    site.log("order", "r'100", true);
+    assert_eq!(check(&site, &mut checker).await, []);
+    assert_eq!(checker.reached().count(), before + 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -108,6 +108,10 @@ impl Access for Site {
         Box::pin(async move { Ok(output.status.code().unwrap()) })
     }
 
+    fn timeout(&self) -> std::time::Duration {
+        std::time::Duration::from_secs(60)
+    }
+
     fn is_stopped(&self) -> bool {
         false
     }

@@ -80,6 +80,10 @@ impl Access for Databases<'_> {
         })
     }
 
+    fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
     fn is_stopped(&self) -> bool {
         *self.stop.borrow()
     }
@@ -166,8 +170,8 @@ impl Data {
         };
         match checker.at_rest(&databases, patience, pause_load, &mut report).await {
             Ok(has_ended) => {
-                rules
-                    .iter()
+                checker
+                    .reached()
                     .filter(|_| has_ended)
                     .for_each(|rule| runner.ledger().entry(key(&rule.name)).passes += 1);
                 Ok(())

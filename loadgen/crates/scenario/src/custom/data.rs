@@ -1,5 +1,7 @@
 //! `[database.NAME]` and `[rule.NAME]`: rules for stored data, as SQL queries.
 
+use std::collections::BTreeSet;
+
 use toml::{Table, Value};
 
 use super::{
@@ -52,6 +54,8 @@ table! {
         field: Option<String> = string("a field such as \"response.id\"").optional();
         /// for `acknowledged`, the statuses that acknowledge a write
         status: Vec<u32> = list(number()).read(statuses).or_value(Vec::new()).by_default("any success");
+        /// for `acknowledged`, whether only a redirect does; a form that is refused is often shown again with 200
+        redirects: bool = flag().or(false);
         /// from how many rows it was learned; with this key, rows that violate it before the load are ignored
         support: Option<u32> = count(0..=u32::MAX).optional();
         /// why its violations do not fail a hunt
@@ -152,6 +156,8 @@ pub struct DataRule {
     pub source: Option<RequestField>,
     /// The statuses that acknowledge a write; empty for any success.
     pub status: Vec<u32>,
+    /// Whether only a redirect does.
+    pub redirects: bool,
     /// From how many rows it was learned, if it was.
     pub support: Option<u32>,
     /// Why its violations do not fail a hunt.
@@ -195,6 +201,7 @@ impl DataRule {
             ("request", self.source.as_ref().map(|source| source.request.as_str().into())),
             ("field", self.source.as_ref().map(|source| source.field.as_str().into())),
             ("status", (!self.status.is_empty()).then(|| self.status.clone().into())),
+            ("redirects", self.redirects.then_some(true.into())),
             ("query", Some(self.query.as_str().into())),
             ("accept", self.accept.as_deref().map(Value::from)),
         ])
@@ -236,18 +243,17 @@ fn database((label, item): (String, Item)) -> Result<Database, Invalid> {
     }
 }
 
-fn rule((name, item): (String, Item), databases: &[Database], checks: &[Check]) -> Result<DataRule, Invalid> {
+fn rule((name, item): (String, Item), labels: &[&str], checks: &[Check]) -> Result<DataRule, Invalid> {
     let keys = RuleKeys::of(&item)?;
     if checks.iter().any(|check| check.name == name) {
         return Err(item.invalid("has the name of a check", "another name"));
     }
-    let labels = Vec::from_iter(databases.iter().map(|one| &*one.label));
-    let database = match (keys.database()?, &labels[..]) {
+    let database = match (keys.database()?, labels) {
         (_, []) => return Err(item.invalid("has no database", "a table [database.NAME]")),
         (None, [only]) => (*only).to_owned(),
         (Some(label), _) if labels.contains(&&*label) => label,
-        (None, _) => return Err(keys.invalid("database", "missing", one_of(&labels))),
-        (Some(_), _) => return Err(keys.invalid("database", "is unknown", one_of(&labels))),
+        (None, _) => return Err(keys.invalid("database", "missing", one_of(labels))),
+        (Some(_), _) => return Err(keys.invalid("database", "is unknown", one_of(labels))),
     };
     let kind = keys.kind()?;
     let source = match (keys.request()?, keys.field()?) {
@@ -265,17 +271,25 @@ fn rule((name, item): (String, Item), databases: &[Database], checks: &[Check]) 
         query: keys.query()?,
         source,
         status: keys.status()?,
+        redirects: keys.redirects()?,
         support: keys.support()?,
         accept: keys.accept()?,
     })
 }
 
-pub(crate) fn read(root: &Section, checks: &[Check]) -> Result<(Vec<Database>, Vec<DataRule>), Invalid> {
+/// `others` are the labels of databases that another file defines.
+pub(crate) fn read(
+    root: &Section,
+    checks: &[Check],
+    others: &[&str],
+) -> Result<(Vec<Database>, Vec<DataRule>), Invalid> {
     let all =
         |key, expected| root.get(key).map_or(Ok(Vec::new()), |table| by_name(&table, expected, MAX_RULES));
     let databases = all("database", "a table for each database, such as [database.db]")?;
     let databases: Vec<_> = databases.into_iter().map(database).collect::<Result<_, _>>()?;
     let rules = all("rule", "a table for each rule, such as [rule.orders-are-paid]")?;
-    let rules = rules.into_iter().map(|one| rule(one, &databases, checks)).collect::<Result<_, _>>()?;
+    let labels = BTreeSet::from_iter(databases.iter().map(|one| &*one.label).chain(others.iter().copied()));
+    let labels = Vec::from_iter(labels);
+    let rules = rules.into_iter().map(|one| rule(one, &labels, checks)).collect::<Result<_, _>>()?;
     Ok((databases, rules))
 }

@@ -285,7 +285,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         verbatim.extend((!table.is_empty()).then(|| ("workload".to_owned(), table.into())));
     }
     let checks = checks::read(root)?;
-    let (databases, data_rules) = data::read(root, &checks)?;
+    let (databases, data_rules) = data::read(root, &checks, &[])?;
     Ok(Some(Box::new(Custom {
         folder,
         node,

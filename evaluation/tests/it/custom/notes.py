@@ -1,0 +1,38 @@
+"""Notes with comments, in SQLite: notes.py HOST PORT FOLDER BUG. With a bug, each start stores the last note again."""
+
+import json
+import sqlite3
+import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+host, port, folder, bug = sys.argv[1:]
+db = sqlite3.connect(f"{folder}/notes.db", isolation_level=None)
+db.executescript("""
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = OFF;
+    CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, title TEXT, comments INTEGER DEFAULT 0);
+    CREATE TABLE IF NOT EXISTS versions (note_id INTEGER);
+    CREATE TABLE IF NOT EXISTS comments (id INTEGER PRIMARY KEY, note_id INTEGER);
+""")
+if bug:
+    db.execute("INSERT INTO notes (title) SELECT title FROM notes ORDER BY id DESC LIMIT 1")
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        with db:
+            db.execute("BEGIN")
+            if self.path == "/notes":
+                new = db.execute("INSERT INTO notes (title) VALUES (?)", [body["title"]]).lastrowid
+                db.execute("INSERT INTO versions VALUES (?)", [new])
+            else:
+                new = db.execute("INSERT INTO comments (note_id) VALUES (?)", [body["note"]]).lastrowid
+                db.execute("UPDATE notes SET comments = comments + 1 WHERE id = ?", [body["note"]])
+        self.send_response_only(201)
+        self.end_headers()
+        self.wfile.write(json.dumps({"id": new}).encode())
+
+
+HTTPServer.request_queue_size = 128
+HTTPServer((host, int(port)), Handler).serve_forever()
