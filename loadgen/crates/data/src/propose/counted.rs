@@ -9,11 +9,13 @@ use loadgen_scenario::custom::{DataRule, RuleKind};
 use super::{
     Context, Draft,
     links::Link,
-    names::{is_word_for, words},
+    names::{has_word, is_word_for, words},
     states::{Facts, Subset, is_time},
 };
 use crate::{Row, catalog::Type, sql::where_all};
 
+/// The words in the names of counters.
+const COUNTS: &str = "count num number total quantity size";
 /// Sums that differ by less are equal.
 const TOLERANCE: f64 = 1e-6;
 /// How many rows must have changed for their sum to stay the same not by chance.
@@ -105,9 +107,17 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
             if new.len() < 2 && !has_moved {
                 continue;
             }
-            // A column with two values is only explained by a plain count.
+            let is_named = |parts: &Vec<(&Term, f64)>| {
+                words(facts.name(column))
+                    .iter()
+                    .any(|word| is_word_for(word, &context.facts[parts[0].0.link.child].table.name))
+            };
+            // A column with two values may be a flag or an ID, unless its name says that it counts.
             let is_telling = |parts: &Vec<(&Term, f64)>| {
-                has_moved || new.len() > 2 || matches!(parts[..], [(Term { summed: None, .. }, _)])
+                has_moved
+                    || new.len() > 2
+                    || (matches!(parts[..], [(Term { summed: None, .. }, _)])
+                        && (is_named(parts) || has_word(facts.name(column), COUNTS)))
             };
             let explains = |parts: &Vec<(&Term, f64)>| {
                 let sum = |key: &str| {
@@ -126,11 +136,6 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                     .filter(move |other| is_pair(one, other))
                     .map(move |other| vec![(one, 1.0), (other, -1.0)])
             });
-            let is_named = |parts: &Vec<(&Term, f64)>| {
-                words(facts.name(column))
-                    .iter()
-                    .any(|word| is_word_for(word, &context.facts[parts[0].0.link.child].table.name))
-            };
             // `num_repos` does not count the watchers, even if each repository has one.
             let names_a_table = words(facts.name(column)).iter().any(|word| {
                 context.facts.iter().any(|other| {

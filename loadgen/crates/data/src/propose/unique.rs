@@ -2,16 +2,18 @@
 
 use std::collections::{HashMap, HashSet};
 
-use loadgen_scenario::custom::{DataRule, RuleKind, is_secret_name};
+use loadgen_scenario::custom::{DataRule, RuleKind};
 
 use super::{
     Context, Draft, MIN_ROWS,
     links::Link,
-    names::refers_to,
+    names::{ends_with, refers_to},
     states::{Facts, Subset, is_time},
 };
 use crate::{catalog::Type, sql::where_all};
 
+/// The words with which the names of texts end that identify a row.
+const IDENTIFIERS: &str = "email guid login name number receipt ref reference slug title username uuid";
 /// How many collisions chance would have caused, for their lack to mean something.
 const MIN_COLLISIONS: f64 = 10.0;
 /// How many values have to repeat in each column of a pair.
@@ -73,7 +75,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
         let is_text = |column: &usize| {
             is_open(*column)
                 && !refers(*column)
-                && !is_secret_name(facts.name(*column))
+                && ends_with(facts.name(*column), IDENTIFIERS)
                 && is_unique(facts, &all, &[*column])
         };
         let is_guarded = facts.table.unique.len() > 1
