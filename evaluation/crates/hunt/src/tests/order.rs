@@ -12,8 +12,6 @@ const SCENARIO: &str = "node = { compose = 'c.yaml', services = ['app'], ports.c
     client.http.order.request = 'POST /orders'\nload.stages = [{ for = '9s', rate = 20 }]";
 /// How long the system takes to work again after a trial, s.
 const RECOVERY_S: f64 = 3.0;
-/// How often each call comes in a second.
-const RATE: f64 = 8.0;
 
 /// An application. `app` and the worker call the database, the worker also calls the bank, and nobody the idle service.
 #[derive(Clone, Copy)]
@@ -22,6 +20,8 @@ struct Application {
     services: [&'static str; 4],
     /// How many tables each caller reads and writes.
     tables: usize,
+    /// How often each call comes in a second.
+    rate: f64,
     /// A service that takes this long to stop gracefully, s.
     slow_stop: (&'static str, f64),
     /// A call that no longer comes once the first trial has begun.
@@ -31,6 +31,7 @@ struct Application {
 const USUAL: Application = Application {
     services: ["db", "worker", "bank", "admin"],
     tables: 8,
+    rate: 8.0,
     slow_stop: ("", 0.0),
     vanished: "",
 };
@@ -44,7 +45,7 @@ impl Application {
         let row = |caller: &str, callee: &str, name: String, access| {
             let last_s = if name == self.vanished { now_s.min(5.0) } else { now_s };
             let protocol = if callee == db { Protocol::Postgres } else { Protocol::Http };
-            let (caller, callee, count) = (caller.into(), callee.into(), (RATE * last_s) as u64);
+            let (caller, callee, count) = (caller.into(), callee.into(), (self.rate * last_s) as u64);
             CallCount { caller, callee, name, protocol, access, count, last_s, ..CallCount::default() }
         };
         let mut rows = vec![row(worker, bank, "POST /charges".into(), Access::Commit)];
@@ -69,7 +70,7 @@ impl Application {
             let own_s = if is_missed {
                 point.longest_wait().as_secs_f64()
             } else {
-                point.call().map_or(0.0, |_| 0.1 + 1.0 / RATE)
+                point.call().map_or(0.0, |_| 0.1 + 1.0 / self.rate)
                     + fault.heal.unwrap_or_default().as_secs_f64()
                     + if fault.kind.ends_process() { 1.5 } else { 0.0 }
                     + if is_slow { self.slow_stop.1 } else { 0.0 }
@@ -185,6 +186,21 @@ fn a_call_that_no_longer_comes_costs_little() {
     let [usual, with_waits] = ["", "INSERT t0"].map(|vanished| Application { vanished, ..USUAL }.hunt("3m"));
     assert_eq!(broken_writes(&with_waits, 180.0).len(), broken_writes(&usual, 180.0).len() - 4);
     assert!(4 * with_waits.len() > 3 * usual.len(), "{} and {}", with_waits.len(), usual.len());
+}
+
+/// A caller that repeats a call once would meet both faults, and so not show that it writes twice after a lost reply.
+#[test]
+fn a_rare_call_and_its_reply_are_not_broken_at_the_same_time() {
+    let played = Application { rate: 0.6, tables: 2, ..USUAL }.hunt("2m");
+    for trial in played.chunk_by(|a, b| a.0 == b.0) {
+        let first = trial
+            .iter()
+            .filter(|(_, fault)| fault.trigger.is_none_or(|trigger| trigger.after != After::Heal));
+        let calls =
+            Vec::from_iter(first.filter_map(|(_, fault)| Some(fault.kind.crash_point().call()?.call)));
+        assert_eq!(BTreeSet::from_iter(&calls).len(), calls.len(), "{calls:#?}");
+    }
+    assert_eq!(broken_writes(&played, 60.0).len(), 2 * (2 * 2 + 1));
 }
 
 #[test]

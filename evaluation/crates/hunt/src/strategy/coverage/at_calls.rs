@@ -172,6 +172,11 @@ impl<'a> AtCall<'a> {
         self.about.cause.is_some() || self.about.interval_s > RARE_S
     }
 
+    /// Whether both are at one call, or at its reply.
+    pub(super) fn is_same_call(self, other: Self) -> bool {
+        *self.point == CallPoint { phase: self.point.phase, ..other.point.clone() }
+    }
+
     /// Whether it takes time.
     pub(super) fn lasts(self) -> bool {
         !matches!(self.way, Way::Unavailable | Way::RateLimit | Way::Reset)

@@ -82,6 +82,17 @@ impl<'a> Draft<'a> {
     }
 
     fn lane_for(&self, candidate: &'a Candidate<'a>, context: &Context) -> Lane<'a> {
+        // A caller that repeats a call at once would meet both faults, and give up instead of writing twice.
+        let same_call = |part: &&Part| {
+            part.candidate
+                .at_call()
+                .zip(candidate.at_call())
+                .is_some_and(|(one, other)| one.is_same_call(other))
+        };
+        if let Some(part) = self.parts.iter().find(same_call).filter(|part| matches!(part.lane, Lane::Own(_)))
+        {
+            return part.lane;
+        }
         let count = match candidate.at_call().filter(|_| !candidate.kind.ends_process()) {
             Some(at_call) if at_call.is_rare() => return Lane::Own(self.parts.len()),
             Some(at_call) if at_call.lasts() && context.known.is_called(&candidate.member) => MAX_HELD,
@@ -109,7 +120,8 @@ impl<'a> Draft<'a> {
         let lane = self.lane_for(candidate, context);
         // A rare call may come only once.
         let is_taken = matches!(lane, Lane::Own(_))
-            && self.parts.iter().any(|part| part.faults[0].kind.crash_point().call() == point);
+            && (self.parts.iter().any(|part| part.faults[0].kind.crash_point().call() == point)
+                || (candidate.cause().is_some() && self.in_lane(lane).next().is_some()));
         let would_drag =
             matches!(lane, Lane::Own(_)) && gain < self.gain_per_second() * (own_s - self.length_s());
         let is_lane_full = self.in_lane(lane).next().is_some()
