@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use loadgen_scenario::custom::{DataRule, RuleKind};
 
-use super::{Context, Draft, MIN_ROWS};
-use crate::sql::where_all;
+use super::{Context, Draft, MIN_ROWS, names::refers_to};
+use crate::{catalog::Column, sql::where_all};
 
 /// How many rows of a queue the samples must have seen. They miss most.
 const MIN_QUEUED: usize = 3;
@@ -47,21 +47,26 @@ fn rule(context: &Context, table: usize) -> Option<DataRule> {
             Vec::from_iter(passing.iter().map(|state| facts.phrase(state, &state.passing))).join(", or ");
         ("settles", format!("no row stays in {label} whose {phrases}"), facts.inserted.len())
     };
+    // A queue has no rows left that could show its links.
+    let is_parent = |other: &usize| {
+        let is_meant = |column: &Column| {
+            column.references.map_or_else(
+                || refers_to(&column.name, &context.facts[*other].table.name),
+                |(parent, _)| parent == *other,
+            )
+        };
+        *other != table
+            && (facts.table.columns.iter().any(is_meant)
+                || context.links.iter().any(|link| (link.child, link.parent) == (table, *other)))
+    };
     let (selected, source) = context.identify(table, "t", &facts.all().rows);
-    Some(context.rule(
-        Draft {
-            kind: RuleKind::Settles,
-            name: &[&facts.table.name, name],
-            description,
-            tables:
-                &Vec::from_iter(
-                    [table].into_iter().chain(
-                        context.links.iter().filter(|link| link.child == table).map(|link| link.parent),
-                    ),
-                ),
-            query: format!("SELECT {selected}\nFROM {}{}", facts.aliased("t"), where_all(&conditions)),
-            source,
-            support,
-        },
-    ))
+    Some(context.rule(Draft {
+        kind: RuleKind::Settles,
+        name: &[&facts.table.name, name],
+        description,
+        tables: &Vec::from_iter([table].into_iter().chain((0..context.facts.len()).filter(is_parent))),
+        query: format!("SELECT {selected}\nFROM {}{}", facts.aliased("t"), where_all(&conditions)),
+        source,
+        support,
+    }))
 }

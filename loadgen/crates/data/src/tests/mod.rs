@@ -123,7 +123,7 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
     let only =
         |status: &'static str| move |id| vec![order(id)[0].replace("paid", status), order(id)[1].clone()];
     let (lost, wrong, left) = (Harm::Acknowledged, Harm::Inconsistent, Harm::Leftover);
-    let defects: [(&dyn Fn(u32) -> Vec<String>, bool, &[(&str, Harm)]); 13] = [
+    let defects: [(&dyn Fn(u32) -> Vec<String>, bool, &[(&str, Harm)]); 14] = [
         (&order, true, &[]),
         (&|_| Vec::new(), false, &[]),
         (&|_| Vec::new(), true, &[("order-writes-one-orders", lost)]),
@@ -146,7 +146,12 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
         (&lacks("stock"), true, &[("items-stock-adds-up", wrong)]),
         (&lacks("balance"), true, &[("accounts-balance-adds-up", wrong)]),
         (&adds("INSERT INTO outbox VALUES (ID)"), true, &[("outbox-drains", wrong)]),
-        // One write that violates three rules.
+        // One write that violates two rules, and one that violates three.
+        (
+            &|id| [lacks("shipments")(id), vec![format!("INSERT INTO outbox VALUES ({id})")]].concat(),
+            true,
+            &[("outbox-drains", wrong)],
+        ),
         (&only("paid"), false, &[("orders-has-it-s-a-charge", left)]),
         (&only("new"), false, &[("orders-settles", left)]),
         // The application has compensated.

@@ -115,6 +115,8 @@ impl Way {
             about.access == Access::Commit || (about.access == Access::Write && about.follows_read);
         // Each way has a half at which it tells most. At a reply, the callee has done its work.
         let (weight, best_phase) = match self {
+            // Only this leaves the caller unsure whether its write has happened.
+            Self::Reset if (phase, about.access) == (Phase::Reply, Access::Commit) => return 4.0,
             Self::Reset => return 1.0,
             Self::Unavailable | Self::RateLimit => (1.0, Phase::Request),
             Self::Hold if may_race => (2.0, Phase::Request),
