@@ -136,6 +136,8 @@ impl Reducer<'_> {
             escape::line(&signature),
             limit.as_secs()
         ));
+        // Another rule for data is not to end a run before this one shows.
+        self.pool.keeps_going.set(failure.finding.harm.is_some());
         self.pool.known.borrow_mut().remove(&signature);
         let (smallest, mut counted) =
             self.shrink(&mut failure, Budget { limit: budget.limit / 3 * 2, ..budget }).await;

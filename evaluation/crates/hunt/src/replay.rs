@@ -127,6 +127,9 @@ impl Replay {
         let mut jobs = Jobs::new(args.common.jobs, scenario);
         let mut progress = args.common.progress();
         let wanted = self.finding.as_ref().map(|finding| finding.signature.clone());
+        // An earlier fault may violate another rule for data.
+        let mut rules = scenario.cluster.custom.iter().flat_map(|custom| &custom.data_rules);
+        pool.keeps_going.set(rules.any(|rule| Some(rule.signature()) == wanted));
         pool.tolerated.replace(known.tolerated());
         pool.tolerated_after.replace(known.tolerated_after());
         let began = Instant::now();

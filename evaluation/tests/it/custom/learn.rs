@@ -77,8 +77,12 @@ fn learned_rules_find_a_doubled_write_once_and_one_line_accepts_it() {
         only["signature"] == DOUBLED && only["harm"] == "acknowledged" && only["accepted"].is_null(),
         "{only:#}"
     );
-    let (code, replayed) = project.output(&["replay", only["smallest"]["scenario"].as_str().unwrap()]);
-    assert!(code == 1 && replayed.contains(DOUBLED), "{replayed}");
+    // The first restart only doubles a version.
+    let least = only["smallest"]["scenario"].as_str().unwrap();
+    let output =
+        project.command(&["replay", least, "--json", "--set=vars.bug=late", fault]).output().unwrap();
+    let replayed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert_eq!(replayed["replay"]["signature"], DOUBLED);
 
     fs::write(&file, rules.replace("kind = \"acknowledged\"", "kind = \"acknowledged\"\naccept = \"known\""))
         .unwrap();

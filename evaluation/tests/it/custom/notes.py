@@ -14,7 +14,9 @@ db.executescript("""
     CREATE TABLE IF NOT EXISTS versions (note_id INTEGER);
     CREATE TABLE IF NOT EXISTS comments (id INTEGER PRIMARY KEY, note_id INTEGER);
 """)
-if bug:
+if bug == "late" and not db.execute("SELECT 1 FROM versions GROUP BY note_id HAVING count(*) > 1").fetchone():
+    db.execute("INSERT INTO versions SELECT * FROM versions LIMIT 1")
+elif bug:
     db.execute("INSERT INTO notes (title) SELECT title FROM notes ORDER BY id DESC LIMIT 1")
 
 

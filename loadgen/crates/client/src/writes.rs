@@ -172,7 +172,7 @@ impl Fields {
                         .map(|(index, one)| (format!("{name}.{index}"), one)),
                 ),
                 Value::Object(fields) => {
-                    queue.extend(fields.iter().map(|(key, one)| (format!("{name}.{key}"), one)))
+                    queue.extend(fields.iter().map(|(key, one)| (format!("{name}.{key}"), one)));
                 }
             }
         }

@@ -94,7 +94,7 @@ impl Checker {
                 .unzip();
             own.iter().for_each(|index| self.older[*index] = Copies::default());
             let read = Client { access, database }.stream(&queries, |line| {
-                self.older[own[line.query]].add(&cells(database.engine, line.bytes))
+                self.older[own[line.query]].add(&cells(database.engine, line.bytes));
             });
             read.await.map_err(|error| blame(error, |query| &self.rules[own[query]]))?;
         }
@@ -179,7 +179,7 @@ impl Checker {
         Ok(wrongs)
     }
 
-    /// Waits until all rules hold, and reports the violations that stay. `pause_load` is called once there is reason to wait.
+    /// Waits until all rules hold, and reports the violations that stay. `pause_load` says whether the load is to pause, once there is reason to wait.
     /// Returns whether the wait has come to its end, instead of being stopped.
     ///
     /// # Errors
@@ -188,7 +188,7 @@ impl Checker {
         &mut self,
         access: &dyn Access,
         patience: Patience,
-        pause_load: &dyn Fn(),
+        pause_load: &dyn Fn(bool),
         report: &mut dyn FnMut(Violation),
     ) -> Result<bool> {
         let mut waiting = Waiting::new(Instant::now());
@@ -211,7 +211,8 @@ impl Checker {
                 Err(error) if asked - waiting.answered >= patience.errors => return Err(error),
                 Err(_) => {}
             }
-            pause_load();
+            // Some applications only run their jobs while they get requests.
+            pause_load(!(patience.rows / 6..patience.rows / 2).contains(&waiting.began.elapsed()));
             sleep((waiting.began.elapsed() / 4).clamp(PAUSES[0], PAUSES[1])).await;
         }
     }

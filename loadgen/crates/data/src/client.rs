@@ -99,7 +99,7 @@ impl<F: FnMut(Line<'_>)> Reader<F> {
     fn line(&mut self, bytes: &[u8]) {
         match (bytes.strip_prefix(self.marker.as_bytes()), &mut self.current) {
             (Some(index), current) => {
-                *current = String::from_utf8_lossy(index).parse().ok().map(|index| (index, Vec::new()))
+                *current = String::from_utf8_lossy(index).parse().ok().map(|index| (index, Vec::new()));
             }
             (None, Some((_, header))) if header.is_empty() => {
                 header.extend(String::from_utf8_lossy(bytes).split('\t').map(str::to_owned));
@@ -160,7 +160,7 @@ impl Client<'_> {
     pub(crate) async fn execute(self, statements: &str) -> Result<()> {
         let errors = Mutex::new(Vec::new());
         let sink = |stream, bytes: &[u8]| {
-            errors.lock().extend(bytes.iter().filter(|_| stream == Stream::Err).take(MAX_ERROR))
+            errors.lock().extend(bytes.iter().filter(|_| stream == Stream::Err).take(MAX_ERROR));
         };
         match self.access.run(self.database, &self.words(), statements.as_bytes(), &sink).await? {
             0 => Ok(()),
@@ -248,7 +248,7 @@ impl Client<'_> {
                 Ok(Some((stream, bytes))) => sink(stream, &bytes),
                 Ok(None) => break,
                 Err(_) if self.access.is_stopped() || began.elapsed() > self.access.timeout() => {
-                    running.0.interrupt()
+                    running.0.interrupt();
                 }
                 Err(_) => {}
             }
@@ -295,7 +295,7 @@ fn query_file(
                             b'\t' => out.extend(b"\\t"),
                             b'\\' => out.extend(b"\\\\"),
                             other => out.push(*other),
-                        })
+                        });
                     }
                 }
             }

@@ -29,6 +29,9 @@ const CHARGES: &str = r#""it's; a \charge""#;
 const ORDERS: u32 = 40;
 const PATIENCE: Patience = Patience { rows: Duration::from_secs(60), errors: Duration::from_secs(5) };
 
+/// The statements of an order, whether it has succeeded, and the findings.
+type Defect<'a> = (&'a dyn Fn(u32) -> Vec<String>, bool, &'a [(&'a str, Harm)]);
+
 /// The statements of an order. Every other one is a gift, which is not shipped.
 fn order(id: u32) -> Vec<String> {
     let (item, account, amount) = (id % 3 + 1, id % 2 + 1, f64::from(id % 7) + 0.25);
@@ -85,7 +88,7 @@ async fn begin(site: &Site, learned: &Learned) -> Checker {
 
 async fn check(site: &Site, checker: &mut Checker) -> Vec<Violation> {
     let mut found = Vec::new();
-    assert!(checker.at_rest(site, PATIENCE, &|| {}, &mut |violation| found.push(violation)).await.unwrap());
+    assert!(checker.at_rest(site, PATIENCE, &|_| {}, &mut |violation| found.push(violation)).await.unwrap());
     found
 }
 
@@ -123,7 +126,7 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
     let only =
         |status: &'static str| move |id| vec![order(id)[0].replace("paid", status), order(id)[1].clone()];
     let (lost, wrong, left) = (Harm::Acknowledged, Harm::Inconsistent, Harm::Leftover);
-    let defects: [(&dyn Fn(u32) -> Vec<String>, bool, &[(&str, Harm)]); 14] = [
+    let defects: [Defect; 14] = [
         (&order, true, &[]),
         (&|_| Vec::new(), false, &[]),
         (&|_| Vec::new(), true, &[("order-writes-one-orders", lost)]),
@@ -216,6 +219,21 @@ async fn late_rows_are_no_violation_and_a_reported_rule_costs_little_time() {
             "{found:#?}"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_only_runs_during_requests_gets_its_chance() {
+    let site = Site::sqlite();
+    let mut checker = begin(&site, &learn(&site).await).await;
+    site.execute("INSERT INTO outbox VALUES (1)").await;
+    let (pause, mut is_paused) = tokio::sync::watch::channel(true);
+    let job = async {
+        is_paused.wait_for(|is_paused| !is_paused).await.unwrap();
+        site.execute("DELETE FROM outbox").await;
+    };
+    let (pause_load, mut report) =
+        (|is_paused| _ = pause.send_replace(is_paused), |violation| panic!("{violation:?}"));
+    assert!(tokio::join!(checker.at_rest(&site, PATIENCE, &pause_load, &mut report), job).0.unwrap());
 }
 
 #[tokio::test(start_paused = true)]

@@ -157,7 +157,7 @@ impl Data {
         &self,
         runner: &Runner,
         patience: Patience,
-        pause_load: &dyn Fn(),
+        pause_load: &dyn Fn(bool),
         stop: &Signal,
     ) -> Result<(), Unsteady> {
         let Self::Checking(checker) = self else { return Ok(()) };
@@ -196,7 +196,7 @@ impl Data {
             }));
         }
         if let Err(Unsteady { subject, detail, .. }) =
-            self.at_rest(runner, Patience { rows: limit, errors: limit }, &|| {}, stop).await
+            self.at_rest(runner, Patience { rows: limit, errors: limit }, &|_| {}, stop).await
         {
             runner.ledger().doubt(key(&subject), &format!("it had no result at the end: {detail}"));
         }

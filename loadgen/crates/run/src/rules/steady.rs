@@ -88,7 +88,7 @@ impl Rules {
         &self,
         limit: Duration,
         requests_work: bool,
-        pause_load: impl Fn(),
+        pause_load: impl Fn(bool),
         stop: &Signal,
     ) -> Vec<Unsteady> {
         let mut found = Vec::new();
@@ -137,7 +137,7 @@ impl Rules {
         check: &Checker,
         limit: Duration,
         requests_work: bool,
-        pause_load: &impl Fn(),
+        pause_load: &impl Fn(bool),
         stop: &Signal,
     ) -> Result<(), Unsteady> {
         let (began, name) = (Instant::now(), check.key().1);
@@ -146,7 +146,7 @@ impl Rules {
         loop {
             let is_last = deadline.has_passed();
             let Some((execution, detail)) = check.attempt(&self.runner, stop).await else { return Ok(()) };
-            pause_load();
+            pause_load(true);
             // While a backlog drains, a list gets shorter, and a count lower.
             let size = Some((detail.len(), detail.clone()));
             if execution.ending == Ending::Failed && (least.is_none() || size < least) {

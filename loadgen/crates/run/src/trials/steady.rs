@@ -147,7 +147,9 @@ impl Steady<'_> {
         if let Some(rules) = self.rules.filter(|_| found.is_empty() || confidence.is_some()) {
             let limit = limit + self.think();
             found.extend(
-                rules.until_checks_hold(limit, found.is_empty(), || self.pause_load(true), stop).await,
+                rules
+                    .until_checks_hold(limit, found.is_empty(), |is_paused| self.pause_load(is_paused), stop)
+                    .await,
             );
         }
         if !found.is_empty() {
