@@ -25,15 +25,15 @@ impl Search {
             return false;
         }
         // A run may go on after wrong data, which its trial has caused by the time of the heal.
-        let until_s = |one: &&Finding| {
-            one.trial
-                .filter(|_| one.harm.is_some())
-                .and_then(|trial| outcome.trials.get(trial))
-                .map_or(outcome.load_s, |trial| trial.healed_s)
-        };
-        let load_s = failures.iter().filter(|one| one.needs_control).map(until_s).fold(0.0, f64::max);
-        let requests = if load_s < outcome.load_s { 0 } else { outcome.requests() };
-        let purpose = Purpose::Control(requests, Duration::from_secs_f64(load_s));
+        let healed_s =
+            |one: &&Finding| Some(outcome.trials.get(one.trial.filter(|_| one.harm.is_some())?)?.healed_s);
+        let purpose =
+            match failures.iter().filter(|one| one.needs_control).map(healed_s).collect::<Option<Vec<_>>>() {
+                Some(ends_s) => Purpose::DataControl(Duration::from_secs(
+                    ends_s.into_iter().fold(0.0, f64::max).ceil() as u64,
+                )),
+                None => Purpose::Control(outcome.requests(), Duration::from_secs_f64(outcome.load_s)),
+            };
         let plan = Plan { trials: VecDeque::new(), length: Some(Duration::ZERO), ..run.plan.clone() };
         self.planner.queue.push_front((purpose, plan));
         true

@@ -37,6 +37,8 @@ const MAX_KEPT: usize = 20;
 /// After the time limit, runs get this many times the convergence timeout to end. All their own waits are shorter.
 const OVERTIME: u32 = 15;
 
+const CONTROL: &str = "a control without faults";
+
 /// A hunt in progress.
 struct Hunt<'a> {
     args: &'a HuntArgs,
@@ -103,8 +105,9 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
 async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
     let make = async |(mut run, scenario): (Run, Scenario)| {
         let (began, has_raised_rate) = (Instant::now(), run.has_raised_rate);
+        let has_trials = !matches!(run.purpose, Purpose::DataControl(_));
         let mut choose = |status| hunt.borrow_mut().next_trial(&mut run, &status, began);
-        let result = pool.run(&scenario, has_raised_rate, Some(&mut choose)).await;
+        let result = pool.run(&scenario, has_raised_rate, has_trials.then_some(&mut choose)).await;
         (run, result)
     };
     let mut runs = Runs::default();
@@ -171,6 +174,12 @@ impl Hunt<'_> {
             .then(|| self.search.planner.next_run())?
             .map_err(|error| self.fatal = Some(error.into()))
             .ok()?;
+        if let Purpose::DataControl(length) = run.purpose {
+            self.show(Some(CONTROL.to_owned()));
+            let mut scenario = run.plan.scenario.clone();
+            scenario.load.stages.last_mut().into_iter().for_each(|stage| stage.length = length);
+            return Some((run, scenario));
+        }
         self.show(Some("starting the system, and waiting until it works".to_owned()));
         let scenario = self.search.planner.provisions(&run);
         Some((run, scenario))
@@ -193,8 +202,8 @@ impl Hunt<'_> {
             ));
         }
         let text = trial.as_deref().map(|trial| describe_all(trial, &self.search.planner.known.base.cluster));
-        let control = matches!(run.purpose, Purpose::Control(..) | Purpose::ExitControl(_))
-            .then(|| "a control without faults".to_owned());
+        let control =
+            matches!(run.purpose, Purpose::Control(..) | Purpose::ExitControl(_)).then(|| CONTROL.to_owned());
         self.show(Some(control.or(text).unwrap_or("checking the run".to_owned())));
         Some(plan::with_faults(&run.plan.scenario, &trial?))
     }

@@ -52,6 +52,8 @@ pub(crate) enum Purpose {
     Repeat,
     /// It has no faults, and lasts until it has sent the requests that another run has sent in this time.
     Control(u64, Duration),
+    /// It is a plain run of this length, whose data is checked at its end. Showing that its requests work would take much longer.
+    DataControl(Duration),
     /// It has no faults for this long, to show whether members also exit without them.
     ExitControl(Duration),
 }
@@ -422,6 +424,7 @@ impl Planner {
             | Purpose::Retry(_)
             | Purpose::Repeat
             | Purpose::Control(..)
+            | Purpose::DataControl(_)
             | Purpose::ExitControl(_) => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());

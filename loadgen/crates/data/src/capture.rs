@@ -14,8 +14,8 @@ use loadgen_scenario::custom::Engine;
 
 use crate::{
     Result, Row,
-    catalog::{Column, Table, Type},
     client::{Client, Line, cells},
+    schema::{Column, Table, Type},
     sql::Sql,
 };
 

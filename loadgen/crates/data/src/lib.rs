@@ -12,6 +12,7 @@ mod client;
 mod discover;
 mod learner;
 mod propose;
+mod schema;
 mod sql;
 #[cfg(test)]
 mod tests;

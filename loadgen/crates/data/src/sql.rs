@@ -4,7 +4,7 @@ use loadgen_scenario::custom::Engine;
 
 use crate::{
     Cell,
-    catalog::{Column, Table},
+    schema::{Column, Table},
 };
 
 /// The dialect of an engine.

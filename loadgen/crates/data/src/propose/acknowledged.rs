@@ -14,7 +14,7 @@ use super::{
     names::{is_word_for, words},
     states::{Facts, Subset, is_time},
 };
-use crate::{catalog::Type, sql::where_all};
+use crate::{schema::Type, sql::where_all};
 
 /// A field of a request whose value is in exactly one new row for each success.
 #[derive(Debug, Clone)]

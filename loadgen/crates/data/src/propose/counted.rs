@@ -12,7 +12,7 @@ use super::{
     names::{has_word, is_word_for, words},
     states::{Facts, Subset, is_time},
 };
-use crate::{Row, catalog::Type, sql::where_all};
+use crate::{Row, schema::Type, sql::where_all};
 
 /// The words in the names of counters.
 const COUNTS: &str = "count num number total quantity size";

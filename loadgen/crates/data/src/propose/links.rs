@@ -10,7 +10,7 @@ use super::{
     names::{refers_to, words},
     states::{Facts, is_time},
 };
-use crate::{catalog::Type, sql::Sql};
+use crate::{schema::Type, sql::Sql};
 
 /// A column whose values are keys of rows that the load has written.
 #[derive(Debug, Clone)]

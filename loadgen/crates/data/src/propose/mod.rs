@@ -17,7 +17,7 @@ use loadgen_cluster::requests::Write;
 use loadgen_scenario::custom::{DataRule, Database, RequestField, RuleKind};
 
 use self::{acknowledged::Match, links::Link, states::Facts};
-use crate::{capture::Changes, catalog::Table, sql::Sql};
+use crate::{capture::Changes, schema::Table, sql::Sql};
 
 /// How many rows a rule needs.
 pub(crate) const MIN_ROWS: usize = 10;
@@ -114,7 +114,7 @@ impl Context<'_> {
                     .table
                     .columns
                     .iter()
-                    .position(|column| column.kind != crate::catalog::Type::Other)
+                    .position(|column| column.kind != crate::schema::Type::Other)
                     .or(Some(0)),
             );
         }

@@ -38,7 +38,11 @@ pub(super) fn refers_to(column: &str, table: &str) -> bool {
     let words = words(column);
     let named =
         words.iter().rfind(|word| !matches!(word.as_str(), "id" | "uuid" | "key" | "fk" | "ref" | "no"));
-    named.is_some_and(|word| {
+    // `comments` and `num_comments` count rows.
+    let is_plural = |word: &&String| {
+        word.ends_with('s') && words.last() == Some(word) && self::words(table).last() == Some(word)
+    };
+    named.filter(|word| !is_plural(word)).is_some_and(|word| {
         is_word_for(word, table) || word.strip_suffix("id").is_some_and(|word| is_word_for(word, table))
     })
 }
@@ -68,6 +72,8 @@ mod tests {
             ("userid", "users", true),
             ("user_id", "wp_usermeta", false),
             ("id", "ids", false),
+            ("num_comments", "comments", false),
+            ("news_id", "news", true),
             ("order_count", "orders", false),
         ] {
             assert_eq!(super::refers_to(column, table), expected, "{column} {table}");

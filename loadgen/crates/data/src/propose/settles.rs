@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use loadgen_scenario::custom::{DataRule, RuleKind};
 
 use super::{Context, Draft, MIN_ROWS, names::refers_to};
-use crate::{catalog::Column, sql::where_all};
+use crate::{schema::Column, sql::where_all};
 
 /// How many rows of a queue the samples must have seen. They miss most.
 const MIN_QUEUED: usize = 3;

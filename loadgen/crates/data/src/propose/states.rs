@@ -11,7 +11,8 @@ use super::{
 use crate::{
     Cell, Row,
     capture::Changes,
-    catalog::{MAX_ID, Table, Type},
+    catalog::MAX_ID,
+    schema::{Table, Type},
     sql::Sql,
 };
 

@@ -10,7 +10,7 @@ use super::{
     names::{ends_with, refers_to},
     states::{Facts, Subset, is_time},
 };
-use crate::{catalog::Type, sql::where_all};
+use crate::{schema::Type, sql::where_all};
 
 /// The words with which the names of texts end that identify a row.
 const IDENTIFIERS: &str = "email guid login name number receipt ref reference slug title username uuid";
