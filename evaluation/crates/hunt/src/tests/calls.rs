@@ -2,7 +2,7 @@ use loadgen_calls::{Access, Protocol};
 
 use super::*;
 
-/// Six calls, and one more once a call of the worker has been refused.
+/// Six calls, and two more once a call of the worker has been refused.
 fn calls(faults: &[Fault]) -> Vec<CallCount> {
     let row = |caller: &str, callee: &str, name: &str, access| CallCount {
         caller: caller.into(),
@@ -22,12 +22,12 @@ fn calls(faults: &[Fault]) -> Vec<CallCount> {
         row("worker", "app", "POST /charges/*", Access::Commit),
     ];
     if let last_fault @ Some(_) = faults.iter().position(|fault| fault.kind.rejects_call()) {
-        rows.push(CallCount {
+        rows.extend(["INSERT refunds", "UPDATE refunds"].map(|name| CallCount {
             count: 1,
             during_faults: 1,
             last_fault,
-            ..row("worker", "db", "INSERT refunds", Access::Commit)
-        });
+            ..row("worker", "db", name, Access::Commit)
+        }));
     }
     rows
 }
@@ -56,7 +56,7 @@ fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
         "{apart:#?}"
     );
     assert!(all.iter().any(|one| one.starts_with("kill of n1 at")), "one replica at a time");
-    assert!(summary.to_string().contains("12 of 12 call points"), "{summary}");
+    assert!(summary.to_string().contains("14 of 14 call points"), "{summary}");
 }
 
 #[test]
