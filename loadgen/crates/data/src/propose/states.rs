@@ -79,7 +79,7 @@ impl State {
         let is_setback = has_stem(name, SETBACKS);
         let is_set_later = changes.added.iter().all(|row| row[column].is_some()) && !changes.added.is_empty();
         let is_set_at_times = about.kind == Type::Time && seen().any(Option::is_some);
-        if about.kind == Type::Other || table.enforces(&[column]) && !is_set_later {
+        if about.kind == Type::Other || is_region(table, name) || table.enforces(&[column]) && !is_set_later {
             return None;
         }
         let has_states = about.kind == Type::Enum || ends_with(name, STATES);
@@ -123,6 +123,23 @@ impl State {
         let has_names = state.resting.iter().chain(&state.passing).flatten().all(|value| is_name(value));
         (is_presence || (is_named && repeats && has_names)).then_some(state)
     }
+}
+
+/// Whether a column is part of an address, as `billing_state` beside `billing_city`.
+///
+/// A bare `state` of an order may tell that it was cancelled, so only that of a table of addresses counts.
+fn is_region(table: &Table, name: &str) -> bool {
+    let prefix_of = |name: &str, list: &str| {
+        let mut words = words(name);
+        words.pop().is_some_and(|last| has_word(&last, list)).then_some(words)
+    };
+    prefix_of(name, "state").is_some_and(|prefix| {
+        (!prefix.is_empty() || has_stem(&table.name, "address"))
+            && table
+                .columns
+                .iter()
+                .any(|one| prefix_of(&one.name, "city zip postcode").as_ref() == Some(&prefix))
+    })
 }
 
 /// Whether a value looks like the name of a state. Only those reach a rule.

@@ -315,3 +315,24 @@ async fn a_written_rule_ignores_no_rows_and_a_broken_query_is_named() {
         Checker::new(&databases, &rules, site.folder()).unwrap().begin(&site).await.unwrap_err().to_string();
     assert!(error.starts_with("rule.mine.query: no such column: idd"), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_state_of_an_address_stays_out_of_the_rules() {
+    for (table, columns, is_address) in [
+        ("orders", "billing_city text, billing_state text", true),
+        ("addresses", "zip text, state text", true),
+        ("orders", "billing_city text, payment_state text", false),
+        ("orders", "city text, state text", false),
+    ] {
+        let site = Site::sqlite();
+        site.execute(&format!("CREATE TABLE {table} (reference text, {columns})")).await;
+        let mut learner = Learner::new(std::slice::from_ref(&site.database), true, site.folder()).unwrap();
+        learner.begin(&site).await.unwrap();
+        for id in 100..100 + ORDERS {
+            site.execute(&format!("INSERT INTO {table} VALUES ('r{id}', 'x', 'Oregon')")).await;
+            site.log("order", &format!("r{id}"), true);
+        }
+        let file = learner.finish(&site).await.unwrap().tables.to_string();
+        assert_eq!(file.contains("Oregon"), !is_address, "{columns}: {file}");
+    }
+}
