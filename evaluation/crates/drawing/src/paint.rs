@@ -114,6 +114,9 @@ pub fn svg(drawing: &Drawing) -> Result<String, PaintError> {
     }
     // The view box has these fine units, while the picture is shown in pixels.
     let fine_size = format!("width=\"{}\" height=\"{}\"", fine.0, fine.1);
+    // XML cannot have these, even as references.
+    let text = text
+        .replace(|c: char| matches!(c, '\u{fffe}' | '\u{ffff}') || (c.is_control() && c != '\n'), "\u{fffd}");
     Ok(text.replacen(&fine_size, &format!("width=\"{width}\" height=\"{height}\""), 1))
 }
 

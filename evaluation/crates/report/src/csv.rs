@@ -246,12 +246,12 @@ fn number(value: Option<f64>) -> String {
     value.map_or_else(String::new, |v| format!("{v:.3}"))
 }
 
-/// The name of a kind may be any text.
-pub(crate) fn text(rows: impl IntoIterator<Item = Vec<String>>) -> String {
+/// Writes a table, the header first. No cell becomes a formula.
+pub fn text(rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
     for row in rows {
         // Writing to memory cannot fail, and every row is as long as the header.
-        let _ = writer.write_record(row.iter().map(|text| cell(text)));
+        let _ = writer.write_record(row.into_iter().map(|text| cell(text.as_ref())));
     }
     String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
 }

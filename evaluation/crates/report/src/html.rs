@@ -25,6 +25,7 @@ use crate::{
     explorer,
     figure::{self, Figure},
     page::{anchor, heading, inline, mark, page},
+    setup::Setup,
     stages,
     tables::{self, Request, list},
     traffic, words,
@@ -107,7 +108,7 @@ pub(crate) fn render(
         (explorer::render(run, assessment))
         @for (title, content) in &sections { (heading(title)) (content) }
     };
-    page(&title, &body, Some(explorer::SCRIPT))
+    Setup::of_run(run).redact_page(&page(&title, &body, Some(explorer::SCRIPT)))
 }
 
 /// The index of the fault of which a figure is a close-up.

@@ -5,7 +5,7 @@ pub mod absences;
 mod bug_report;
 mod cause;
 pub mod ci;
-mod csv;
+pub mod csv;
 mod deprecated;
 #[doc(hidden)]
 pub mod environment;

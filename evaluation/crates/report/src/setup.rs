@@ -129,6 +129,28 @@ impl Setup {
         own.settings.iter().map(|line| own.redact(line)).collect()
     }
 
+    /// A page that `maud` has rendered, without secrets in its text. Its markup, scripts and pictures stay.
+    pub(super) fn redact_page(&self, page: &str) -> String {
+        const ENTITIES: [(&str, &str); 4] = [("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("&", "&amp;")];
+        let secrets = self.secrets.clone().without_common();
+        let (mut redacted, mut rest) = (String::with_capacity(page.len()), page);
+        while let Some(start) = rest.find('<') {
+            let (escaped, markup) = rest.split_at(start);
+            let text =
+                ENTITIES.iter().fold(escaped.to_owned(), |text, (sign, entity)| text.replace(entity, sign));
+            match secrets.redact(&text) {
+                same if same == text => redacted += escaped,
+                changed => redacted += &maud::html! { (changed) }.0,
+            }
+            let closing = ["script", "style"].into_iter().find(|name| markup[1..].starts_with(name));
+            let closing = closing.map_or(">".to_owned(), |name| format!("</{name}>"));
+            let end = markup.find(&closing).map_or(markup.len(), |at| at + closing.len());
+            redacted += &markup[..end];
+            rest = &markup[end..];
+        }
+        redacted + rest
+    }
+
     pub(super) fn redact(&self, text: &str) -> String {
         Secrets::hide_embedded(&self.secrets.redact(text))
     }
@@ -172,6 +194,18 @@ mod tests {
             let shown = setup.of_check("a").concat();
             assert!(shown.contains(&line[..7]) && !shown.contains("hunter"), "{shown}");
         }
+    }
+
+    #[test]
+    fn a_page_loses_the_passwords_of_commands_but_not_its_markup() {
+        let setup = Setup::of(
+            "node.faults.a.inject = ['sh', '-c', 'mysql -pcode ; curl -u a:b&c<d']",
+            Secrets::default(),
+        );
+        assert_eq!(
+            setup.redact_page("<script>a<code</script><code>-pcode &amp; b&amp;c&lt;d</code>"),
+            "<script>a<code</script><code>-p[redacted] &amp; [redacted]</code>"
+        );
     }
 
     #[test]

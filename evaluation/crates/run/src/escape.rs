@@ -1,10 +1,10 @@
 //! Makes untrusted text safe for reports. `maud` escapes HTML, `plotters` SVG, and `report::markdown` Markdown. This
 //! module has what they have in common.
 
-use loadgen_record::text::LEFT_OUT;
 pub use loadgen_record::text::line;
 #[doc(hidden)]
 pub use loadgen_record::text::short_line;
+use loadgen_record::text::{LEFT_OUT, is_formula};
 use veil_types::is_unprintable;
 
 /// On as many lines as it has, in which everything is shown.
@@ -17,11 +17,7 @@ pub fn lines(text: &str) -> String {
 /// they are.
 pub fn cell(text: &str) -> String {
     let line = line(text);
-    if line.starts_with(['=', '+', '-', '@']) && line.parse::<f64>().is_err() {
-        format!("'{line}")
-    } else {
-        line
-    }
+    if is_formula(&line) { format!("'{line}") } else { line }
 }
 
 /// Escapes such characters in JSON, without changing its meaning.
@@ -58,7 +54,7 @@ mod tests {
             ("@SUM(A1)", "'@SUM(A1)"),
             ("-2.900", "-2.900"),
             ("+3", "+3"),
-            ("\t=1", " =1"),
+            ("\t=1", "' =1"),
             ("kill", "kill"),
             ("", ""),
         ] {

@@ -27,3 +27,13 @@ pub fn short_line(text: &str, width: usize) -> String {
         None => kept + "…",
     }
 }
+
+/// Whether a spreadsheet would take a cell for a formula. A number is none.
+pub fn is_formula(cell: &str) -> bool {
+    cell.trim_start().starts_with(['=', '+', '-', '@']) && cell.parse::<f64>().is_err()
+}
+
+/// A document without the two characters that XML cannot have, even as a reference, apart from control characters.
+pub fn valid_xml(document: &str) -> String {
+    document.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
+}

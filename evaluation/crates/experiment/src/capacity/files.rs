@@ -26,7 +26,7 @@ pub(super) fn write(summary: &Summary, path: &Path) -> anyhow::Result<PathBuf> {
     let figures = figures(summary)?;
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?;
-    folder.put(CSV, &csv(&summary.steps)?)?;
+    folder.put(CSV, csv(&summary.steps).as_bytes())?;
     folder.put(JSON, json(summary, &html).as_bytes())?;
     folder.put(HTML, render(summary, &figures).as_bytes())?;
     Ok(html)
@@ -50,7 +50,7 @@ pub(super) fn json(summary: &Summary, html: &Path) -> String {
     escape::json(&format!("{json:#}")) + "\n"
 }
 
-fn csv(steps: &[Step]) -> anyhow::Result<Vec<u8>> {
+fn csv(steps: &[Step]) -> String {
     type Column = (&'static str, fn(&Figures) -> Option<f64>);
     const COLUMNS: [Column; 9] = [
         ("duration_s", |figures| Some(figures.duration_s)),
@@ -63,18 +63,18 @@ fn csv(steps: &[Step]) -> anyhow::Result<Vec<u8>> {
         ("machine_cpu_percent", |figures| figures.machine_cpu_percent),
         ("generator_cpu_percent", |figures| figures.generator_cpu_percent),
     ];
-    let mut writer = csv::Writer::from_writer(Vec::new());
     let names = COLUMNS.map(|(name, _)| name);
-    writer.write_record([&["step", "rate", "verdict"][..], &names, &["reason", "run"]].concat())?;
+    let head = [&["step", "rate", "verdict"][..], &names, &["reason", "run"]].concat();
+    let mut rows = vec![Vec::from_iter(head.into_iter().map(str::to_owned))];
     for (place, step) in steps.iter().enumerate() {
         let first = [(place + 1).to_string(), step.rate.to_string(), step.outcome.name().to_owned()];
         let digits = |value: f64| ((value * 1e6).round() / 1e6).to_string();
         let figures = COLUMNS.map(|(_, of)| of(&step.figures).map(digits).unwrap_or_default());
         let run = step.run.as_deref().and_then(Path::to_str);
-        let texts = [step.reason.as_deref(), run].map(|text| escape::cell(text.unwrap_or_default()));
-        writer.write_record(first.iter().chain(&figures).chain(&texts))?;
+        let texts = [step.reason.as_deref(), run].map(|text| text.unwrap_or_default().to_owned());
+        rows.push([&first[..], &figures, &texts].concat());
     }
-    Ok(writer.into_inner().map_err(|error| error.into_error())?)
+    evaluation_report::csv::text(rows)
 }
 
 fn figures(summary: &Summary) -> anyhow::Result<Vec<Figure>> {

@@ -89,10 +89,10 @@ fn write(made: &Made, path: &Path) -> anyhow::Result<()> {
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?;
     folder.put(file::FIGURES, made.figures().as_bytes())?;
-    folder.put(file::LOAD, made.load()?.as_bytes())?;
-    folder.put(file::RUNS, made.runs()?.as_bytes())?;
-    folder.put(file::OUTAGES, made.outages()?.as_bytes())?;
-    folder.put(file::TASKS, made.tasks()?.as_bytes())?;
+    folder.put(file::LOAD, made.load().as_bytes())?;
+    folder.put(file::RUNS, made.runs().as_bytes())?;
+    folder.put(file::OUTAGES, made.outages().as_bytes())?;
+    folder.put(file::TASKS, made.tasks().as_bytes())?;
     folder.put(file::MARKDOWN, page::markdown(made).as_bytes())?;
     folder.put(file::HTML, page::html(made, &figures, path).as_bytes())?;
     Ok(())
@@ -125,7 +125,7 @@ mod tests {
         };
         let figures = figure::experiment(&made.lines(), made.caveat()).unwrap();
         assert!(!figures.is_empty());
-        assert_eq!(made.outages().unwrap().lines().count(), 1 + 20, "a head and twenty kills");
+        assert_eq!(made.outages().lines().count(), 1 + 20, "a head and twenty kills");
         for figure in &figures {
             assert!(figure.caption.contains("closed loop"), "{}: {}", figure.name, figure.caption);
         }

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use anyhow::Context as _;
 use evaluation_analysis::{curve::Repeated, verdict::Verdict};
 use evaluation_report::{
     ci::{Outcome, Suite},
@@ -10,7 +9,7 @@ use evaluation_report::{
     narrow::{self, digits},
     terminal,
 };
-use evaluation_run::escape::{self, cell, line};
+use evaluation_run::escape::{self, line};
 
 use super::{
     measure::{Measured, Quantity},
@@ -168,7 +167,7 @@ impl Made {
         narrow::csv(&Vec::from_iter(self.rows.iter().flat_map(Row::narrow)))
     }
 
-    pub(super) fn load(&self) -> anyhow::Result<String> {
+    pub(super) fn load(&self) -> String {
         let head = [
             "combination",
             "offered",
@@ -200,7 +199,7 @@ impl Made {
                 let [errors, ..] = cells(point.errors.as_ref());
                 let [offered, scheduled] = [Some(point.offered), Some(point.rate)].map(digits);
                 [
-                    cell(&row.line.label),
+                    row.line.label.clone(),
                     offered,
                     answered,
                     low,
@@ -222,18 +221,18 @@ impl Made {
         csv(head, rows)
     }
 
-    pub(super) fn runs(&self) -> anyhow::Result<String> {
+    pub(super) fn runs(&self) -> String {
         let rows = self.measured.iter().flat_map(|run| {
             let is_new = |quantity: &Quantity| matches!(quantity, Quantity::Peak | Quantity::Median);
             run.values
                 .iter()
                 .filter(move |(quantity, _)| !(run.has_first_definitions && is_new(quantity)))
                 .map(move |(quantity, value)| {
-                    let (name, unit) = (cell(&table::name(&run.settings)), quantity.unit().to_owned());
+                    let (name, unit) = (table::name(&run.settings), quantity.unit().to_owned());
                     [
-                        cell(&run.name),
+                        run.name.clone(),
                         name,
-                        cell(&quantity.to_string()),
+                        quantity.to_string(),
                         unit,
                         digits(Some(*value)),
                         run.verdict.name().to_owned(),
@@ -243,23 +242,23 @@ impl Made {
         csv(["run", "combination", "figure", "unit", "value", "verdict"], rows)
     }
 
-    pub(super) fn outages(&self) -> anyhow::Result<String> {
+    pub(super) fn outages(&self) -> String {
         let rows = self.measured.iter().flat_map(|run| {
             run.outages.iter().flat_map(move |(fault, outages)| {
                 outages.iter().map(move |outage| {
-                    let name = cell(&table::name(&run.settings));
-                    [cell(&run.name), name, cell(fault), digits(Some(*outage))]
+                    let name = table::name(&run.settings);
+                    [run.name.clone(), name, fault.clone(), digits(Some(*outage))]
                 })
             })
         });
         csv(["run", "combination", "fault", "unavailable_ms"], rows)
     }
 
-    pub(super) fn tasks(&self) -> anyhow::Result<String> {
+    pub(super) fn tasks(&self) -> String {
         let rows = self.rows.iter().flat_map(|row| {
             row.line.tasks.iter().flat_map(move |NodeTasks { node, tasks }| {
                 tasks.iter().map(move |(at_s, tasks)| {
-                    [cell(&row.line.label), node.to_string(), digits(Some(*at_s)), digits(Some(*tasks))]
+                    [row.line.label.clone(), node.to_string(), digits(Some(*at_s)), digits(Some(*tasks))]
                 })
             })
         });
@@ -267,12 +266,6 @@ impl Made {
     }
 }
 
-fn csv<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> anyhow::Result<String> {
-    let mut writer = ::csv::Writer::from_writer(Vec::new());
-    writer.write_record(head)?;
-    for row in rows {
-        writer.write_record(row)?;
-    }
-    let bytes = writer.into_inner().map_err(|error| error.into_error())?;
-    String::from_utf8(bytes).context("a table is not UTF-8")
+fn csv<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    evaluation_report::csv::text([head.map(str::to_owned)].into_iter().chain(rows))
 }

@@ -4,7 +4,6 @@ use evaluation_report::{
     markdown::{code, plain, row, table},
     terminal,
 };
-use evaluation_run::escape::cell;
 use veil_types::mutant::Mutant;
 
 use super::{Fate, Finding, Row, Scene, Witness};
@@ -125,7 +124,6 @@ pub(super) fn seeds(rows: &[Row], count: u64) -> String {
 
 /// `mutants.csv`: one row for each finding, and one for each bug without any.
 pub(super) fn csv(rows: &[Row]) -> String {
-    let mut writer = csv::Writer::from_writer(Vec::new());
     let head = [
         "mutant",
         "invariant",
@@ -137,8 +135,7 @@ pub(super) fn csv(rows: &[Row]) -> String {
         "violations",
         "example",
     ];
-    // Writing to memory cannot fail, and every row is as long as the header.
-    let _ = writer.write_record(head);
+    let mut table = vec![Vec::from(head.map(str::to_owned))];
     for row in rows {
         let (invariant, seconds) = (invariant(row.invariant), row.seconds.to_string());
         let known = [row.mutant, &invariant, row.scenario.unwrap_or_default(), &seconds];
@@ -151,16 +148,22 @@ pub(super) fn csv(rows: &[Row]) -> String {
             Fate::NotRun { .. } => ("not played", [].as_slice()),
         };
         let mut write = |witness: &str, by: &str, violations: &str, example: &str| {
-            let _ = writer.write_record(known.into_iter().chain([fate, witness, by, violations, example]));
+            table.push(
+                known
+                    .into_iter()
+                    .chain([fate, witness, by, violations, example])
+                    .map(str::to_owned)
+                    .collect(),
+            );
         };
         for Finding { witness, by, violations, example } in findings {
-            write(witness.name(), &cell(by), &violations.to_string(), &cell(example));
+            write(witness.name(), by, &violations.to_string(), example);
         }
         if findings.is_empty() {
             write("", "", "", "");
         }
     }
-    String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
+    evaluation_report::csv::text(table)
 }
 
 #[cfg(test)]

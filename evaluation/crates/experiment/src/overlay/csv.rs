@@ -1,7 +1,5 @@
 //! `overlay.csv`: one row for each metric and run. Missing values are empty.
 
-use evaluation_run::escape::cell as text;
-
 use super::{
     Overlay,
     table::{Group, Row},
@@ -12,17 +10,11 @@ const HEADER: [&str; 11] =
 
 /// Renders the table.
 pub fn render(overlay: &Overlay) -> String {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    // Writing to memory cannot fail, and every row is as long as the header.
-    let _ = writer.write_record(HEADER);
-    for group in &overlay.groups {
-        for row in &group.rows {
-            for record in records(overlay, group, row) {
-                let _ = writer.write_record(record);
-            }
-        }
-    }
-    String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
+    let rows = overlay
+        .groups
+        .iter()
+        .flat_map(|group| group.rows.iter().flat_map(move |row| records(overlay, group, row)));
+    evaluation_report::csv::text([HEADER.map(str::to_owned)].into_iter().chain(rows))
 }
 
 fn records(overlay: &Overlay, group: &Group, row: &Row) -> Vec<[String; 11]> {
@@ -37,12 +29,12 @@ fn records(overlay: &Overlay, group: &Group, row: &Row) -> Vec<[String; 11]> {
                 row.figure.to_owned(),
                 row.unit.to_owned(),
                 layer.letter.to_string(),
-                text(&layer.run.manifest.name),
-                text(&layer.run.manifest.driver),
+                layer.run.manifest.name.clone(),
+                layer.run.manifest.driver.clone(),
                 number(cell.value),
                 number(cell.ratio),
-                text(&cell.words),
-                text(group.kind.as_deref().unwrap_or_default()),
+                cell.words.clone(),
+                group.kind.clone().unwrap_or_default(),
                 layer.assessment.judgement.verdict.name().to_owned(),
             ]
         })

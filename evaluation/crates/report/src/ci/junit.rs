@@ -1,6 +1,7 @@
 //! JUnit's XML, as Jenkins, GitLab and most others read it.
 
 use evaluation_run::escape::{line, lines};
+use loadgen_record::text::valid_xml;
 use maud::{PreEscaped, html};
 
 use super::{Case, Outcome, Suite};
@@ -37,7 +38,7 @@ pub(super) fn render(suites: &[Suite]) -> String {
             }
         }
     };
-    page.into_string() + "\n"
+    valid_xml(&page.into_string()) + "\n"
 }
 
 #[cfg(test)]
@@ -49,7 +50,7 @@ mod tests {
         let case = |name: &str, outcome| Case { name: name.to_owned(), outcome };
         let cases = vec![
             case("a", Outcome::Passed),
-            case("p99 < 50ms", Outcome::Failed("\"80\" ms\x07 & more".to_owned())),
+            case("p99 < 50ms", Outcome::Failed("\"80\" ms\x07\u{ffff} & more".to_owned())),
             case("b", Outcome::Undecided("nobody asked".to_owned())),
             case("c", Outcome::Skipped("no".to_owned())),
         ];
@@ -58,7 +59,7 @@ mod tests {
 <testsuites><testsuite name="leader-kill" tests="5" failures="1" errors="1" skipped="1">
 <testcase classname="leader-kill" name="verdict"></testcase>
 <testcase classname="leader-kill" name="a"></testcase>
-<testcase classname="leader-kill" name="p99 &lt; 50ms"><failure message="&quot;80&quot; ms� &amp; more">&quot;80&quot; ms� &amp; more</failure></testcase>
+<testcase classname="leader-kill" name="p99 &lt; 50ms"><failure message="&quot;80&quot; ms�� &amp; more">&quot;80&quot; ms�� &amp; more</failure></testcase>
 <testcase classname="leader-kill" name="b"><error message="nobody asked">nobody asked</error></testcase>
 <testcase classname="leader-kill" name="c"><skipped message="no"></skipped></testcase></testsuite></testsuites>
 "#;

@@ -51,6 +51,13 @@ impl Custom {
     }
 }
 
+/// The passwords in a command, as in `mysql -pWORD`. A template has none.
+pub(super) fn in_command(words: &[String], names: &Names) -> impl Iterator<Item = String> + use<> {
+    let mut search = Search { names: names.clone(), ..Search::default() };
+    search.command(words);
+    search.finish().into_iter().filter(|found| !found.contains("{{") && !found.contains("}}"))
+}
+
 #[derive(Default)]
 struct Search {
     names: Names,
@@ -92,11 +99,10 @@ impl Search {
             self.secret(&variable.unwrap_or_else(|| read(&folder.join(text(&secret["file"])))));
         }
         entries(&config["configs"]).for_each(|(_, file)| self.embedded(&text(&file["content"])));
-        let is_plain = |value: &str| {
-            value.is_empty()
-                || is_among(COMMON, value)
-                || value.parse().is_ok_and(|number: u32| number < MIN_NUMBER)
-        };
+        self.finish()
+    }
+
+    fn finish(mut self) -> Vec<String> {
         self.found
             .retain(|value| self.marked.contains(value) || !(self.public.contains(value) || is_plain(value)));
         Vec::from_iter(self.found)
@@ -181,6 +187,11 @@ impl Search {
                 .extend(assignment(line).map(|(_, value)| value).filter(|value| value.len() >= MIN_LINE));
         }
     }
+}
+
+/// Whether a value is a setting or a stock password.
+pub(super) fn is_plain(value: &str) -> bool {
+    value.is_empty() || is_among(COMMON, value) || value.parse().is_ok_and(|number: u32| number < MIN_NUMBER)
 }
 
 /// Base64 may begin with a slash too, but has capitals.

@@ -150,6 +150,13 @@ impl Secrets {
         }
     }
 
+    /// Without settings and stock passwords, such as `postgres`. Hiding those would garble a text, and protect nothing.
+    #[must_use]
+    pub fn without_common(mut self) -> Self {
+        self.values.retain(|value| !compose::is_plain(value));
+        self
+    }
+
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.values.is_empty()
@@ -363,6 +370,16 @@ impl Custom {
             secrets.add_embedded(value);
         };
         moved.values().for_each(|value| add(value));
+        // An error may quote the command of a fault or a check.
+        let faults = tables.get("node").and_then(|node| node.get("faults"));
+        let commands =
+            faults.into_iter().chain(tables.get("check")).filter_map(Value::as_table).flat_map(Table::values);
+        for command in
+            commands.filter_map(Value::as_table).flat_map(Table::values).filter_map(Value::as_array)
+        {
+            let words = Vec::from_iter(command.iter().filter_map(Value::as_str).map(str::to_owned));
+            compose::in_command(&words, &names).for_each(|password| add(&password));
+        }
         for (name, value) in std::env::vars_os() {
             let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
             let is_secret = names.contains(name)
