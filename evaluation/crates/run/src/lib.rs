@@ -82,7 +82,7 @@ pub use quotes::{LogLine, is_around};
 pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.
-const MAX_SCENARIO: u64 = 1 << 20;
+const MAX_SCENARIO: u64 = 2 * loadgen_scenario::ScenarioText::MAX_BYTES;
 
 /// A run directory that cannot be evaluated.
 #[derive(Debug, thiserror::Error)]

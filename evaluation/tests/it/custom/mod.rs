@@ -22,6 +22,7 @@ mod load_testing;
 mod models;
 mod operator;
 mod overlaps;
+mod recordings;
 mod recovery;
 mod resources;
 mod restarts;

@@ -17,7 +17,7 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
-use loadgen_cluster::requests::{StatusCount, Traffic};
+use loadgen_cluster::requests::{Exchanged, StatusCount, Traffic};
 use loadgen_cluster::spec::Placement;
 use loadgen_scenario::custom::{
     Address, AddressError, Answer, Custom, Driving, Endpoint, Flow, Function, Secrets, TemplateError,
@@ -96,7 +96,7 @@ pub enum Twice {
 
 impl Turn {
     /// That of a client's requests before the load.
-    fn first_of(client: u32) -> Self {
+    pub fn first_of(client: u32) -> Self {
         let hash = blake3::hash(&client.to_le_bytes());
         let seed = u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
         Self { client, number: client.into(), seed, ..Self::default() }
@@ -357,8 +357,18 @@ impl CustomClient {
 
     /// Logs in the run itself, if users do.
     pub async fn log_in_once(&self, node: usize) -> Option<Answered> {
+        self.log_in_as(Turn::default(), node).await
+    }
+
+    /// Logs in one user, if users do.
+    pub async fn log_in_as(&self, turn: Turn, node: usize) -> Option<Answered> {
         let http = self.http().filter(|http| http.has_logins())?;
-        Some(http.log_in(Turn::default(), node, Instant::now() + self.timeouts.setup).await)
+        Some(http.log_in(turn, node, Instant::now() + self.timeouts.setup).await)
+    }
+
+    /// The HTTP requests that were answered since the last call. Nothing is kept before the first, nor for the load.
+    pub fn take_exchanged(&self) -> Vec<Exchanged> {
+        self.http().and_then(|http| http.exchanged.lock().replace(Vec::new())).unwrap_or_default()
     }
 
     /// Sends a node the safe ones of these requests, or else `GET /` if it may. Returns a status that says that an

@@ -1,6 +1,31 @@
-//! What an HTTP client counts, for the run directory.
+//! What an HTTP client counts for the run directory, and what it exchanges.
 
 use serde::{Deserialize, Serialize};
+
+/// A request as it was sent, and the response at the end of its redirects. It has secrets, and is never stored.
+#[derive(Clone, Default)]
+pub struct Exchanged {
+    /// The name of the request.
+    pub name: &'static str,
+    /// Its method.
+    pub method: String,
+    /// Its whole URL.
+    pub url: String,
+    /// Its headers, without cookies.
+    pub headers: Vec<(String, String)>,
+    /// Its body.
+    pub body: Vec<u8>,
+    /// The status of the response.
+    pub status: u16,
+    /// Where redirects have led.
+    pub redirected: Option<String>,
+    /// The headers of the response.
+    pub response_headers: Vec<(String, String)>,
+    /// The body of the response.
+    pub text: String,
+    /// The user's cookies after it.
+    pub cookies: Vec<(String, String)>,
+}
 
 /// Where the time of one kind of request went, and what was transferred.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

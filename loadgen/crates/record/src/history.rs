@@ -593,7 +593,10 @@ mod tests {
             [3, 2, 14, 18, 2, b'n', b'1', 251, 8, 1, 1, 5, 1, b'2']
         );
         assert_eq!(read(named(OperationId::own(999))).unwrap(), named(OperationId::own(999)));
-        assert!(matches!(read(named(OperationId::own(1000))), Err(RecordError::Beyond { .. })));
+        assert!(matches!(
+            read(named(OperationId::own(OperationId::MAX_OWN))),
+            Err(RecordError::Beyond { .. })
+        ));
     }
 
     #[test]

@@ -14,8 +14,8 @@ use crate::{
 const MAX_COUNT: u64 = 1 << 50;
 
 impl rows::Row for Timing {
-    const MAX_ROWS: usize = 2000;
-    const MAX_BYTES: u64 = 1 << 20;
+    const MAX_ROWS: usize = 2 * loadgen_scenario::OperationId::MAX_OWN;
+    const MAX_BYTES: u64 = 4 << 20;
 
     fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
         let counts = [

@@ -15,9 +15,6 @@ use crate::{
     shipped,
 };
 
-/// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
-const MAX_FILE: u64 = 1 << 20;
-
 /// The text of a scenario that has not been parsed yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScenarioText {
@@ -37,6 +34,9 @@ impl Default for ScenarioText {
 }
 
 impl ScenarioText {
+    /// The maximum size of a file. Most have a page of text, but one from a recording has thousands of requests.
+    pub const MAX_BYTES: u64 = 4 << 20;
+
     /// Opens a file. `-` is standard input. If there is no such file, a bare name is that of a shipped scenario.
     ///
     /// # Errors
@@ -195,7 +195,7 @@ impl ScenarioText {
 }
 
 fn read(from: impl Read, path: &Path) -> Result<String, ScenarioError> {
-    let bytes = files::text::take(from, MAX_FILE).map_err(|source| cannot(path, source))?;
+    let bytes = files::text::take(from, ScenarioText::MAX_BYTES).map_err(|source| cannot(path, source))?;
     decode_toml(&bytes).map_err(|error| cannot(path, error.into()))
 }
 

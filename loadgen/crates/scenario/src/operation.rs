@@ -127,7 +127,7 @@ pub struct OperationId(pub u16);
 
 impl OperationId {
     /// The maximum number of a scenario's own operations.
-    pub const MAX_OWN: usize = 1000;
+    pub const MAX_OWN: usize = 4000;
     /// The maximum length of a table.
     pub const COUNT: usize = Self::FIRST_OWN + Self::MAX_OWN;
     /// It is part of the format of histories, and leaves room for further built-in operations.

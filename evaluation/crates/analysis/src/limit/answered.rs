@@ -58,7 +58,7 @@ impl Share {
 
 /// The shares of all operations (`None`), and of each kind.
 fn shares(operations: impl Iterator<Item = Operation>) -> BTreeMap<Option<OperationId>, Share> {
-    let (mut all, mut each) = (Share::default(), [Share::default(); OperationId::COUNT]);
+    let (mut all, mut each) = (Share::default(), vec![Share::default(); OperationId::COUNT]);
     for operation in operations {
         all.add(is_ok(&operation));
         each[operation.kind.index()].add(is_ok(&operation));
@@ -193,7 +193,7 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
     };
     let should_serve_s = should_serve_from(run, failovers);
     let main = run.scenario.load.main_operations();
-    let mut ends = [End::default(); OperationId::COUNT];
+    let mut ends = vec![End::default(); OperationId::COUNT];
     let mut rare = End::default();
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;

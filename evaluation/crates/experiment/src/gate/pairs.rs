@@ -21,7 +21,7 @@ use crate::overlay::Facts;
 /// Maximum number of runs in a folder. Nobody compares more.
 const MAX_RUNS: usize = 1000;
 /// Maximum size of a scenario, bytes. It is a page of text.
-const MAX_SCENARIO: u64 = 1 << 20;
+const MAX_SCENARIO: u64 = 2 * loadgen_scenario::ScenarioText::MAX_BYTES;
 /// With fewer answers, the p99 of a run rests on less than ten requests.
 const TAIL_ANSWERS: f64 = 1_000.0;
 /// CPU time is counted in ticks of 10 ms. Less than this has an error of more than 1 %, ms.

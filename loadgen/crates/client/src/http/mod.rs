@@ -26,7 +26,7 @@ use std::{
     },
 };
 
-use loadgen_cluster::requests::{RuleMatches, StatusCount, Timing, Traffic};
+use loadgen_cluster::requests::{Exchanged, RuleMatches, StatusCount, Timing, Traffic};
 use loadgen_scenario::custom::{
     Answer, Custom, Endpoint, Flow, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError,
 };
@@ -84,6 +84,8 @@ pub(super) struct Http {
     /// Whether a check of the user's does.
     keeps_results: bool,
     keeps_transcript: bool,
+    /// What was exchanged since it was last taken, once somebody has asked for that.
+    pub(super) exchanged: Mutex<Option<Vec<Exchanged>>>,
     writes: Option<WriteLog>,
     secrets: Secrets,
     defect: Defect,
@@ -224,6 +226,7 @@ impl Http {
             is_checked,
             keeps_results: custom.keeps_results(),
             keeps_transcript: !options.is_for_load,
+            exchanged: Mutex::default(),
             writes: options.is_for_load.then(|| WriteLog::open(&options.folder, custom.secrets())).flatten(),
             secrets: custom.secrets(),
             defect,

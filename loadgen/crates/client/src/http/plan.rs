@@ -45,7 +45,9 @@ pub(super) fn plans(
     requests: &BTreeMap<&'static str, Request>,
 ) -> (BTreeMap<&'static str, Plan>, Vec<&'static str>) {
     let of_flows = client.flows.values().flat_map(|flow| &flow.values).map(|(name, _)| name.as_str());
-    let saved: Vec<&str> = requests.values().flat_map(Request::saved).chain(of_flows).collect();
+    let mut saved: Vec<&str> = requests.values().flat_map(Request::saved).chain(of_flows).collect();
+    saved.sort_unstable();
+    saved.dedup();
     let logins = logins(client, requests, &saved);
     let once = client.flows.values().find(|flow| flow.is_once);
     let plan = |(name, request): (&&'static str, &Request)| {

@@ -2,9 +2,10 @@
 
 use std::{borrow::Cow, pin::pin, sync::Arc};
 
-use loadgen_cluster::requests::Timing;
+use hyper::HeaderMap;
+use loadgen_cluster::requests::{Exchanged, Timing};
 use loadgen_scenario::custom::{Answer, Expectation, Secrets, Template};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout_at},
@@ -44,6 +45,28 @@ impl Sent<'_> {
     fn url(&self, reply: &Reply) -> String {
         let own = || format!("{}{}", self.origin.url(), self.message.target);
         reply.redirected.as_ref().map_or_else(own, |(url, _)| url.clone())
+    }
+
+    fn with(&self, reply: &Reply, cookies: Map<String, Value>) -> Exchanged {
+        let pairs = |headers: &HeaderMap| {
+            let pairs = headers.iter().map(|(name, value)| (name, String::from_utf8_lossy(value.as_bytes())));
+            pairs.map(|(name, value)| (name.to_string(), value.into_owned())).collect()
+        };
+        Exchanged {
+            name: self.f,
+            method: self.message.method.to_string(),
+            url: format!("{}{}", self.origin.url(), self.message.target),
+            headers: pairs(&self.message.headers),
+            body: self.message.body.to_vec(),
+            status: reply.head.status.as_u16(),
+            redirected: reply.redirected.as_ref().map(|(url, _)| url.clone()),
+            response_headers: pairs(&reply.head.headers),
+            text: response::text(reply).into_owned(),
+            cookies: cookies
+                .into_iter()
+                .map(|(name, value)| (name, value.as_str().unwrap_or_default().to_owned()))
+                .collect(),
+        }
     }
 }
 
@@ -347,6 +370,11 @@ impl Http {
         let Message { method, target, .. } = &*sent.message;
         if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
             return Ok((Answered::error(self.after_error(true), error), Value::Null));
+        }
+        if let Some(all) =
+            self.keeps_transcript.then(|| self.exchanged.lock()).as_deref_mut().and_then(Option::as_mut)
+        {
+            all.push(sent.with(reply, self.transport.jars.values(sent.client)));
         }
         let Judgement { rule, answer, flaw, value, mut saved, is_expired, is_unmet } =
             match self.judge(sent, own, reply) {

@@ -66,6 +66,10 @@ pub struct InitArgs {
     /// scenario.toml; for compose, beside the Compose file.
     #[arg(long, value_name = "FILE")]
     scenario: Option<PathBuf>,
+    /// For har, the server whose requests are kept, such as https://api.shop.example. The default is the one that looks
+    /// like the application.
+    #[arg(long, value_name = "URL")]
+    origin: Option<String>,
     #[command(flatten)]
     workflow: WorkflowArgs,
 }
@@ -74,7 +78,8 @@ pub struct InitArgs {
 ///
 /// # Errors
 /// If one of its files exists, or cannot be written.
-pub fn init(InitArgs { name, folder, scenario, workflow }: &InitArgs) -> anyhow::Result<()> {
+pub fn init(InitArgs { name, folder, scenario, origin, workflow }: &InitArgs) -> anyhow::Result<()> {
+    ensure!(origin.is_none() || name.eq_ignore_ascii_case(har::NAME), "--origin is only for {}", har::NAME);
     if name.eq_ignore_ascii_case(workflow::NAME) {
         return workflow.write(folder.as_deref(), scenario.as_deref());
     }
@@ -85,6 +90,7 @@ pub fn init(InitArgs { name, folder, scenario, workflow }: &InitArgs) -> anyhow:
     if name.eq_ignore_ascii_case(har::NAME) {
         return har::write(
             folder.as_deref().context("name the recording: `init har FILE`")?,
+            origin.as_deref(),
             scenario.as_deref(),
         );
     }

@@ -8,6 +8,7 @@ mod faults;
 mod har;
 pub(crate) mod http;
 pub mod node;
+mod play;
 mod scenario;
 mod shell;
 mod supervisor;

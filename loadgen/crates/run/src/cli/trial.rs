@@ -2,25 +2,27 @@
 
 use std::{
     cell::RefCell,
-    ops::Range,
     path::PathBuf,
     process::ExitCode,
     time::{Duration, SystemTime},
 };
 
 use anyhow::Context as _;
-use loadgen_client::{Answered, Op, Turn, shown};
+use loadgen_client::{Op, shown};
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_record::properties::Property;
 use loadgen_scenario::{
     Inventory, Scenario, ScenarioText,
-    custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
+    custom::{Answer, Custom, Driving, ModelSpec, TrialStep},
 };
 use loadgen_workload::standard;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::values::{parse_set, set};
+use super::{
+    play::{Comparison, Player, Sent, show},
+    values::{parse_set, set},
+};
 use crate::{
     RunOptions, available,
     calls::Calls,
@@ -43,6 +45,10 @@ pub struct TryArgs {
     /// Set any key of the scenario, for instance vars.port=1. Can be given several times.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_set)]
     set: Vec<(String, String)>,
+    /// The HAR file that the flows were made from. Plays each flow twice for each of two users, and names the first step
+    /// whose response differs from the recorded one.
+    #[arg(long, value_name = "FILE")]
+    recording: Option<PathBuf>,
 }
 
 /// Tries a scenario. Exits with 1 if something is wrong, and then keeps the logs.
@@ -58,6 +64,11 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let custom = custom.with_context(|| {
         format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())
     })?;
+    let comparison = args
+        .recording
+        .as_deref()
+        .map(|file| Comparison::new(file, &custom).with_context(|| file.display().to_string()));
+    let comparison = comparison.transpose()?;
     let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
     let mut options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
@@ -73,15 +84,16 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
             options.scenario = text.scenario(&changes)?.settle()?;
         }
         anyhow::Ok(tokio::select! {
-            tried = perform(&options, &custom, inventory, &redaction) => Some(tried),
+            tried = perform(&options, &custom, comparison.as_ref(), inventory, &redaction) => Some(tried),
             _ = stops.next() => None,
         })
     })?;
     match tried {
         None => Ok(ExitCode::from(3)),
         Some(Ok(())) => {
+            let how = if comparison.is_some() { ", like the recorded one" } else { "" };
             console::print(&format!(
-                "ok: every operation got the expected response; next: `evaluation run {0}` or `evaluation hunt {0}`\n",
+                "ok: every operation got the expected response{how}; next: `evaluation run {0}` or `evaluation hunt {0}`\n",
                 file.display()
             ))?;
             Ok(ExitCode::SUCCESS)
@@ -105,24 +117,10 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// When each request was under way, in seconds since the start.
-struct Sent {
-    start: Instant,
-    requests: RefCell<Vec<(&'static str, Range<f64>)>>,
-}
-
-impl Sent {
-    async fn note(&self, name: &'static str, request: impl Future<Output = Answered>) -> Answered {
-        let from_s = self.start.elapsed().as_secs_f64();
-        let answered = request.await;
-        self.requests.borrow_mut().push((name, from_s..self.start.elapsed().as_secs_f64()));
-        answered
-    }
-}
-
 async fn perform(
     options: &RunOptions,
     custom: &Custom,
+    comparison: Option<&Comparison>,
     inventory: Inventory,
     redaction: &Redaction,
 ) -> anyhow::Result<()> {
@@ -142,7 +140,7 @@ async fn perform(
         }
         let node = system.asked().first().copied().unwrap_or_default();
         if let Some(named) = &custom.client.named {
-            return try_named(&system, custom, node, named, &sent).await;
+            return Player { system: &system, custom, node, sent: &sent, comparison }.play(named).await;
         }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
@@ -237,72 +235,11 @@ fn show_properties(properties: &[Property]) -> anyhow::Result<()> {
     }
 }
 
-/// Logs in, and goes through each request and flow of the load once, without think time.
-async fn try_named(
-    system: &CustomSystem,
-    custom: &Custom,
-    node: usize,
-    named: &NamedRequests,
-    sent: &Sent,
-) -> anyhow::Result<()> {
-    let client = &system.client;
-    let check = |op: &Op, answered: Answered| {
-        show((node, &answered));
-        system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
-        anyhow::ensure!(answered.answer == Answer::Ok, "{}", system.explain(node, op, &answered));
-        Ok(())
-    };
-    if let Some(answered) = client.log_in_once(node).await {
-        check(&Op::plain("the login"), answered)?;
-    }
-    for (number, (f, _)) in
-        named.by_operation.values().flatten().filter(|(_, weight)| *weight > 0).enumerate()
-    {
-        let mut op = Op { f, key: Some(0), value: json!(0) };
-        let Some(flow) = custom.client.flow(f) else {
-            check(&op, sent.note(f, system.ask(node, &op)).await)?;
-            continue;
-        };
-        op.value = number.into();
-        let mut run =
-            client.begin(flow, Turn::default(), node, &op).context("a flow needs HTTP templates")?;
-        let began = Instant::now();
-        while let Some(next) = run.next_step() {
-            op.f = flow.steps[next.index].request;
-            match next.is_repeated {
-                true => sleep(next.pause[1]).await,
-                false => console::print(&format!(
-                    "flow {f}, step {} of {}: {}\n",
-                    next.index + 1,
-                    flow.steps.len(),
-                    op.f
-                ))?,
-            }
-            let deadline = Instant::now() + custom.client.timeouts.setup;
-            match sent.note(op.f, run.send(Turn::default(), deadline, || Some(began))).await {
-                answered if run.has_failed() || system.failure().is_some() => check(&op, answered)?,
-                answered => show((node, &answered)),
-            }
-        }
-    }
-    client.traffic().1.warnings().for_each(console::aside);
-    Ok(())
-}
-
 fn result(answer: Answer, value: Option<&Value>) -> String {
     match (answer, value) {
         (Answer::Ok, Some(value)) => format!("ok with {}", shown(&value.to_string())),
         (Answer::Ok, None) => "ok".to_owned(),
         (Answer::Fail, _) => "fail".to_owned(),
         (Answer::Info, _) => "info".to_owned(),
-    }
-}
-
-fn show((node, answered): (usize, &Answered)) {
-    for line in &answered.transcript {
-        let line: String =
-            line.chars().map(|c| if veil_types::is_unprintable(c) { ' ' } else { c }).collect();
-        // A closed output is reported with the result.
-        let _ = console::print(&format!("n{} {}\n", node + 1, line.trim_end()));
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     keys::{REQUIRED, format::*, table},
 };
 
-const MAX_STEPS: usize = 1000;
+const MAX_STEPS: usize = OperationId::MAX_OWN;
 /// How often a step without a bound of its own is sent.
 const ATTEMPTS: u32 = 100;
 const STEPS: &str = "names of requests, such as [\"create\", \"read\"]";

@@ -54,7 +54,7 @@ pub use self::{
     node::{Node, Source},
     request::{Answer, Request, Response},
     running::Address,
-    template::{Template, TemplateError, render_command},
+    template::{Template, TemplateError, evaluate, render_command},
 };
 use crate::{
     Cluster, FlowLoad, HistoryCheck, Images, Load, OperationId, Origin,

@@ -125,7 +125,11 @@ pub(super) fn check_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'st
     if RESERVED.split(' ').any(|word| word == folded(name)) {
         return Err(item.invalid("is the name of a metric", format!("another name, such as get_{name}")));
     }
-    match taken.iter().find(|other| folded(other) == folded(name)) {
+    let is_alike = |other: &&&str| match other.is_ascii() && name.is_ascii() {
+        true => other.eq_ignore_ascii_case(name),
+        false => folded(other) == folded(name),
+    };
+    match taken.iter().find(is_alike) {
         Some(other) => Err(item.invalid(format!("there already is a request {other}"), "another name")),
         None => Ok(intern(name)),
     }

@@ -56,6 +56,14 @@ pub(super) const CONDITION: &str = " | default(false) | bool";
 /// A brace that does not open a placeholder.
 const BRACE: &str = "{{ '{' | safe }}";
 
+/// The text of an expression, as a placeholder would send it. `None` if it has no value with the fields of `context`.
+pub fn evaluate(expression: &str, context: &Json) -> Option<String> {
+    Template::compile(Place::Text, "an expression", &format!("{{{{ {expression} }}}}"))
+        .ok()?
+        .render(context)
+        .ok()
+}
+
 impl Template {
     pub(crate) fn read(item: &Item, expected: &str) -> Result<Self, Invalid> {
         Self::of(item, item.string(expected)?)

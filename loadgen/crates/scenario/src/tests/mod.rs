@@ -388,9 +388,9 @@ fn a_file_that_cannot_be_read_is_named() {
 
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("long.toml");
-    fs::write(&path, "#".repeat((1 << 20) + 1)).unwrap();
+    fs::write(&path, "#".repeat((4 << 20) + 1)).unwrap();
     let error = Scenario::load(&path).unwrap_err().to_string();
-    assert!(error.ends_with("larger than the limit of 1048576 bytes"), "{error}");
+    assert!(error.ends_with("larger than the limit of 4194304 bytes"), "{error}");
 }
 
 #[test]

@@ -1,0 +1,542 @@
+//! Makes steps of recorded requests: what a response handed out is saved, and what must be new is made in each flow.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use loadgen_scenario::custom::{Template, is_secret_name};
+use serde_json::Value;
+
+use crate::{
+    body::{Body, Upload},
+    exchange::{Exchange, header},
+    expect,
+    fields::{self, Filler, Place, Sent, Templates},
+    login,
+    secrets::{Secrets, is_jwt},
+    sources::{self, Source, Sources},
+    words::{
+        Numbering, Pairs, ends_with, identifier, is_among, is_number, is_token, is_uuid, listed, mentions,
+        numbered, quoted,
+    },
+};
+
+/// Applications often refuse a second object with the same value of such a field.
+const UNIQUE_FIELDS: &str = "name title slug username email";
+/// A field or header with one of these in its name, without signs, tells one request from another.
+const REQUEST_KEYS: &str = "idempoten dedup nonce requestid requestkey requesttoken correlationid mutationid clienttoken clientmsgid";
+/// No value can have one of these names.
+const RESERVED: &str = "vars env key value client run body status headers cookies text url random uuid now range dict \
+    self loop true false none in is if else not and or";
+/// So many names with a number are tried for reuse.
+const MAX_REUSED: usize = 8;
+
+/// A request, as templates.
+#[derive(Default, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Step {
+    pub(crate) name: String,
+    pub(crate) method: String,
+    pub(crate) templates: Templates,
+    pub(crate) body_file: Option<String>,
+    /// The field, path and type of each upload.
+    pub(crate) files: Vec<(String, String, Option<String>)>,
+    pub(crate) is_multipart: bool,
+    pub(crate) redirects: bool,
+    /// The status that it expects, if that is no success.
+    pub(crate) status: Option<u16>,
+    pub(crate) conditions: Vec<String>,
+    pub(crate) save: Pairs,
+    pub(crate) until: Option<String>,
+}
+
+/// A value that a step has from an earlier one.
+pub(crate) struct Link {
+    pub(crate) sent: Sent,
+    pub(crate) origin: Origin,
+}
+
+/// Where a value comes from.
+#[derive(Clone)]
+pub(crate) enum Origin {
+    /// This expression takes it from the response to this step.
+    Response(usize, String),
+    /// The flow has made it, and this step has first sent it under this name.
+    Request(usize, String),
+    /// This expression takes it from the user's cookies.
+    Cookie(String),
+}
+
+/// What the user should know: sentences with `{}`, each with what it is about.
+#[derive(Default)]
+pub(crate) struct Notes(BTreeMap<String, BTreeSet<String>>);
+
+impl Notes {
+    fn add(&mut self, sentence: impl Into<String>, about: impl Into<String>) {
+        self.0.entry(sentence.into()).or_default().insert(about.into());
+    }
+
+    pub(crate) fn into_lines(self) -> impl Iterator<Item = String> {
+        self.0.into_iter().map(|(sentence, about)| sentence.replacen("{}", &listed(about), 1))
+    }
+}
+
+/// What a recording becomes.
+#[derive(Default)]
+pub(crate) struct Journey {
+    pub(crate) steps: Vec<Step>,
+    /// The links of each step.
+    pub(crate) links: Vec<Vec<Link>>,
+    /// How many steps are the login.
+    pub(crate) login: usize,
+    /// The conditions for a response that asks for another login.
+    pub(crate) again_on: Vec<String>,
+    /// The flow's own values.
+    pub(crate) values: Pairs,
+    /// The identifiers of the recorded values that those replace. A server may make a path of one.
+    pub(crate) made: HashSet<String>,
+    /// The login's values that the flow renews.
+    pub(crate) keep: BTreeSet<String>,
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
+    pub(crate) secrets: Secrets,
+    pub(crate) notes: Notes,
+}
+
+/// A value that has a placeholder.
+#[derive(Clone)]
+struct Known {
+    placeholder: String,
+    origin: Origin,
+}
+
+/// The use of a placeholder.
+struct Span {
+    /// The step that saves it, and the last that uses it.
+    from: usize,
+    to: usize,
+    /// Its value in `known`.
+    key: (String, String),
+}
+
+/// A token of the login.
+struct Credential {
+    placeholder: String,
+    /// What responses and requests call it.
+    names: [String; 2],
+    value: String,
+}
+
+struct Builder<'a> {
+    exchanges: &'a [Exchange],
+    sent: &'a [Vec<Sent>],
+    /// The passwords of each exchange.
+    passwords: Vec<Vec<String>>,
+    /// For each value, the name under which it is first sent, and the last step that sends it.
+    uses: HashMap<&'a str, (&'a str, usize)>,
+    sources: Sources<'a>,
+    journey: Journey,
+    /// By the recorded value. A short one only counts together with what it identifies.
+    known: BTreeMap<(String, String), Known>,
+    spans: HashMap<String, Span>,
+    numbering: Numbering,
+    credentials: Vec<Credential>,
+    /// Whether a response has had a token.
+    has_tokens: bool,
+}
+
+impl Journey {
+    /// `expiry` recognises a response that refuses an expired token.
+    pub(crate) fn of(exchanges: &[Exchange], expiry: Option<String>) -> Self {
+        let sent = Vec::from_iter(exchanges.iter().map(fields::values));
+        let mut journey = Self { secrets: Secrets::new(exchanges), ..Self::default() };
+        let passwords = exchanges.iter().zip(&sent).map(|(one, sent)| journey.secrets.passwords(one, sent));
+        let passwords = Vec::from_iter(passwords);
+        // A second password belongs to a sign-up.
+        let start =
+            passwords.iter().position(|all| !all.is_empty()).filter(|first| passwords[*first].len() == 1);
+        journey.login = start.map_or(0, |start| login::end(exchanges, &sent, start));
+        let is_own = |path: &&str| {
+            let mut later =
+                exchanges[journey.login..].iter().map(|one| one.response.url.as_ref().unwrap_or(&one.url));
+            !is_token(path) && later.all(|url| !url.as_str().contains(path))
+        };
+        let form = start.map(|start| &exchanges[start]).filter(|one| one.response.url.is_some());
+        let page = form.map(|one| one.url.path()).filter(is_own);
+        journey.again_on.extend(page.map(|page| format!("{} in (headers.location or url)", quoted(page))));
+        journey.again_on.extend(expiry);
+
+        let mut uses = HashMap::new();
+        for (step, all) in sent.iter().enumerate() {
+            all.iter().for_each(|one| uses.entry(&*one.value).or_insert((&*one.name, step)).1 = step);
+        }
+        let (known, spans, numbering, credentials, has_tokens) = Default::default();
+        let sources = Sources::new(exchanges, &sent);
+        let mut builder = Builder {
+            exchanges,
+            sent: &sent,
+            passwords,
+            uses,
+            sources,
+            journey,
+            known,
+            spans,
+            numbering,
+            credentials,
+            has_tokens,
+        };
+        exchanges.iter().for_each(|exchange| builder.add(exchange));
+        builder.finish(start.is_some())
+    }
+}
+
+impl Builder<'_> {
+    fn add(&mut self, exchange: &Exchange) {
+        let index = self.journey.steps.len();
+        self.journey.links.push(Vec::new());
+        let templates = fields::rewrite(exchange, self);
+        let words =
+            templates.path.split('/').filter(|word| !word.contains('{') && !is_token(word)).map(identifier);
+        let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+        let words = words[words.len().saturating_sub(2)..].join("_");
+        let name =
+            match exchange.call.as_ref().map(|call| identifier(&call.name)).filter(|name| !name.is_empty()) {
+                Some(call) => identifier(&format!("{} {call}", exchange.method)),
+                None => identifier(&format!(
+                    "{} {}",
+                    exchange.method,
+                    if words.is_empty() { "home" } else { &words }
+                )),
+            };
+        let mut step = Step { name, method: exchange.method.clone(), templates, ..Step::default() };
+        self.add_files(&mut step, &exchange.body);
+        let json = exchange.response.json();
+        self.add_expectations(&mut step, exchange, &json);
+        self.journey.steps.push(step);
+        self.renew(index, &json);
+        self.sources.add(index, &json);
+        self.journey.secrets.add_cookies(exchange);
+    }
+
+    fn finish(self, has_password: bool) -> Journey {
+        let Self { mut journey, exchanges, has_tokens, .. } = self;
+        let sends_credentials = exchanges
+            .iter()
+            .any(|one| !one.cookies.is_empty() || header(&one.headers, "authorization").is_some())
+            || journey.links[journey.login..].iter().flatten().any(|link| {
+                matches!(link.origin, Origin::Response(..))
+                    && is_token(&link.sent.value)
+                    && (link.sent.place == Place::Header || is_secret_name(&link.sent.name))
+            });
+        if (has_password || has_tokens) && !sends_credentials && exchanges.len() > journey.login.max(1) {
+            let sentence = "warning: no request has cookies or an Authorization header{}; in Chrome, export the HAR \"with sensitive data\"";
+            journey.notes.add(sentence, "");
+        }
+        for (variable, field) in &journey.secrets.variables {
+            let sentence =
+                format!("set the environment variable {variable}: the value of {{}} is not in the scenario");
+            journey.notes.add(sentence, field);
+            if variable.starts_with("SECRET_ONE_TIME_CODE") {
+                let sentence = "warning: {} is a one-time code, and each user logs in; use an account without one, or a fixed code";
+                journey.notes.add(sentence, field);
+            }
+        }
+        // After a logout, the next flow has to log in again.
+        if journey.login == exchanges.len() || exchanges.iter().any(login::is_logout) {
+            journey.login = 0;
+        }
+        journey
+    }
+
+    fn add_files(&mut self, step: &mut Step, body: &Body) {
+        let Journey { files, notes, .. } = &mut self.journey;
+        // A folder of its own keeps a recorded name from replacing any file.
+        let mut store = |name: &str, content: &[u8]| {
+            let path = format!("recorded/{}/{name}", &blake3::hash(content).to_hex()[..12]);
+            files.insert(path.clone(), content.to_owned());
+            path
+        };
+        match body {
+            Body::Text(_) => {}
+            Body::Bytes(bytes) => {
+                step.body_file = Some(store(&format!("{}.body", step.name), bytes));
+                notes.add(
+                    "the body of {} is sent from a file, with the IDs and secrets that it was recorded with",
+                    &step.name,
+                );
+            }
+            Body::Missing(None) => {
+                notes.add("warning: the recording lacks the form of {}; write its fields", &step.name)
+            }
+            Body::Missing(Some(length)) => {
+                let file = format!("{}-{length}.body", step.name);
+                let sentence = match header(&step.templates.headers, "content-type") {
+                    Some(kind) if kind.starts_with("multipart/") => {
+                        "warning: the recording lacks the body of an upload; replace {} with its `form` and `files`"
+                    }
+                    _ => {
+                        "warning: the recording lacks the body of a request; write the file of {}, or replace that with `body`"
+                    }
+                };
+                notes.add(sentence, format!("`body_file = {file:?}`"));
+                step.body_file = Some(file);
+            }
+            Body::Form { files: uploads, is_multipart, .. } => {
+                for Upload { field, name, content_type, content } in uploads {
+                    let name = name.rsplit(['/', '\\']).next().unwrap_or(name).replace(char::is_control, "");
+                    let name = &name[name.ceil_char_boundary(name.len().saturating_sub(200))..];
+                    let path = match content {
+                        _ if name.trim_matches('.').is_empty() => {
+                            notes.add("no file was chosen for {}, so that field is not sent", field);
+                            continue;
+                        }
+                        Some(content) => store(name, content),
+                        None => {
+                            notes.add("warning: the recording lacks the content of an upload; put {} beside the scenario", name);
+                            name.to_owned()
+                        }
+                    };
+                    step.files.push((field.clone(), path, content_type.clone()));
+                }
+                step.is_multipart = *is_multipart && step.files.is_empty();
+            }
+        }
+    }
+
+    fn add_expectations(&mut self, step: &mut Step, exchange: &Exchange, json: &Value) {
+        let Journey { notes, made, .. } = &mut self.journey;
+        step.until = expect::until(exchange, json);
+        if step.until.is_none() && exchange.earlier.len() > 1 {
+            notes.add(
+                "{} was repeated in the recording; to wait for something, give its step `until`",
+                &step.name,
+            );
+        }
+        let same_path = |url: &url::Url| expect::same_path(url, |part| made.contains(&identifier(part)));
+        step.redirects = exchange.response.url.is_some();
+        match exchange.response.status {
+            200..300 | 304 => {
+                // A form that is refused comes back with 200 too, but stays at its URL.
+                let pattern = exchange.response.url.as_ref().map(|url| format!("//[^/]+{}", same_path(url)));
+                step.conditions.extend(pattern.map(|pattern| format!("url | regex({})", quoted(&pattern))));
+                step.conditions.extend(expect::conditions(exchange, json));
+                if exchange.is_write() && expect::is_failure(json) {
+                    notes.add(
+                        "warning: {} got an error in the recording, so only its status is checked",
+                        &step.name,
+                    );
+                }
+            }
+            status => {
+                notes.add(format!("{{}} got {status} in the recording, and expects that"), &step.name);
+                step.status = Some(status);
+                let is_absolute = |location: &String| location.starts_with('/') || location.contains("://");
+                let is_direct = !step.redirects
+                    && header(&exchange.response.headers, "location").is_some_and(is_absolute);
+                let pattern = exchange
+                    .location()
+                    .filter(|_| is_direct)
+                    .map(|url| format!("^(?:.*//[^/]+)?{}", same_path(&url)));
+                step.conditions
+                    .extend(pattern.map(|pattern| format!("headers.location | regex({})", quoted(&pattern))));
+                step.redirects &= status >= 400;
+            }
+        }
+    }
+
+    /// Saves the tokens of a response that replace those of the login under the same names, for this flow and the later ones.
+    fn renew(&mut self, step: usize, json: &Value) {
+        let Self { exchanges, sent, uses, journey, known, credentials, has_tokens, .. } = self;
+        let is_asked_for = login::is_renewal(&exchanges[step], &sent[step]);
+        sources::fields(&exchanges[step].response, json, |key, expression, value| {
+            if !is_token(value) || (credentials.is_empty() && *has_tokens) {
+                return;
+            }
+            *has_tokens |= is_jwt(value)
+                || (ends_with(key, "token jwt") && !mentions(key, "page next continu csrf xsrf sync"));
+            let key = identifier(key);
+            let is_new = !known.contains_key(&(value.to_owned(), String::new()));
+            for old in credentials.iter_mut().filter(|_| is_new && step >= journey.login) {
+                let has_same_key = key == old.names[0];
+                let has_same_use = uses.get(value).is_some_and(|(name, _)| *name == old.names[1]);
+                let is_retired = uses.get(&*old.value).is_none_or(|(_, last)| *last <= step);
+                let is_renewed = match is_asked_for {
+                    true => has_same_use || (has_same_key && !uses.contains_key(value)),
+                    false => has_same_key && has_same_use && is_retired,
+                };
+                let save = &mut journey.steps[step].save;
+                if is_renewed && save.iter().all(|(name, _)| *name != old.placeholder) {
+                    save.push((old.placeholder.clone(), expression()));
+                    journey.keep.insert(old.placeholder.clone());
+                    let renewed = Known {
+                        placeholder: old.placeholder.clone(),
+                        origin: Origin::Response(step, expression()),
+                    };
+                    known.insert((value.to_owned(), String::new()), renewed);
+                    value.clone_into(&mut old.value);
+                }
+            }
+        });
+    }
+
+    /// The placeholder for a value that is known, or that an earlier response has handed out.
+    fn link(&mut self, sent: &Sent) -> Option<String> {
+        let index = self.journey.steps.len();
+        let whole = (sent.value.clone(), String::new());
+        let key = if sent.is_unique() { whole.clone() } else { (sent.value.clone(), sent.subject()) };
+        let Known { placeholder, origin } = match self.known.get(&key).or(self.known.get(&whole)) {
+            Some(known) => known.clone(),
+            None => {
+                let source = self.sources.find(sent, self.journey.login)?;
+                self.save(sent, key, source)
+            }
+        };
+        // A title such as "notes" does not make `/notes` its path.
+        if matches!(origin, Origin::Request(step, _) if !sent.is_unique() && self.sources.first_in_path(sent).is_some_and(|first| first <= step))
+        {
+            return None;
+        }
+        self.spans.entry(placeholder.clone()).and_modify(|span| span.to = span.to.max(index));
+        self.journey.links[index].push(Link { sent: sent.clone(), origin });
+        Some(placeholder)
+    }
+
+    fn save(
+        &mut self,
+        sent: &Sent,
+        key: (String, String),
+        Source { step, name, expression }: Source,
+    ) -> Known {
+        let placeholder = self.free_name(&name, step);
+        if step < self.journey.login
+            && is_token(&sent.value)
+            && (is_secret_name(&name) || is_secret_name(&sent.name) || mentions(&name, "refresh session"))
+        {
+            let names = [identifier(&name), sent.name.clone()];
+            self.credentials.push(Credential {
+                placeholder: placeholder.clone(),
+                names,
+                value: sent.value.clone(),
+            });
+        }
+        let span = Span { from: step, to: self.journey.steps.len(), key: key.clone() };
+        if let Some(old) = self.spans.insert(placeholder.clone(), span) {
+            self.known.remove(&old.key);
+            self.credentials.retain(|one| one.value != old.key.0);
+        }
+        self.journey.steps[step].save.push((placeholder.clone(), expression.clone()));
+        let known = Known { placeholder, origin: Origin::Response(step, expression) };
+        self.known.insert(key, known.clone());
+        known
+    }
+
+    /// A name that no value needs after this step. Every flow needs those that it takes from the login.
+    fn free_name(&mut self, wish: &str, step: usize) -> String {
+        let wish = identifier(wish);
+        let wish = if wish.is_empty() || is_among(RESERVED, &wish) {
+            identifier(&format!("saved {wish}"))
+        } else {
+            wish
+        };
+        let login = self.journey.login;
+        let is_taken = |name: &str| {
+            self.spans
+                .get(name)
+                .is_some_and(|Span { from, to, .. }| *to > step || (*from < login && *to >= login))
+        };
+        let reused = (1..=MAX_REUSED).map(|number| numbered(&wish, number)).find(|name| !is_taken(name));
+        reused.unwrap_or_else(|| self.numbering.next(&wish, is_taken))
+    }
+
+    /// The placeholder for a value that each flow makes from this template.
+    fn make(&mut self, sent: &Sent, template: String) -> String {
+        let placeholder = self.free_name(&sent.name, 0);
+        let key = (sent.value.clone(), String::new());
+        self.journey.notes.add("each flow makes its own {}; see `values`", &placeholder);
+        self.journey.values.push((placeholder.clone(), template));
+        self.spans.insert(placeholder.clone(), Span { from: 0, to: usize::MAX, key: key.clone() });
+        let origin = Origin::Request(self.journey.steps.len(), sent.name.clone());
+        self.known.insert(key, Known { placeholder: placeholder.clone(), origin });
+        self.journey.made.insert(identifier(&sent.value));
+        placeholder
+    }
+}
+
+impl Filler for Builder<'_> {
+    fn expression(&mut self, sent: Sent) -> Option<String> {
+        let index = self.journey.steps.len();
+        let (exchange, Sent { name, value, place }) = (&self.exchanges[index], &sent);
+        if let Some(expression) = self.journey.secrets.known(&sent, &self.passwords[index]) {
+            if self.journey.secrets.is_cookie(value) {
+                self.journey.links[index].push(Link { sent, origin: Origin::Cookie(expression.clone()) });
+            }
+            return Some(expression);
+        }
+        if let Some(expression) = self.link(&sent) {
+            return Some(expression);
+        }
+        let is_in_flow = exchange.is_write() && index >= self.journey.login;
+        let is_key = *place != Place::Segment
+            && mentions(&name.replace(['-', '_'], ""), REQUEST_KEYS)
+            && value.len() > 1;
+        if is_key && !exchange.cookies.iter().any(|(_, own)| own == value) {
+            // A later request may refer to the key of a write.
+            return Some(if is_in_flow {
+                self.make(&sent, format!("{{{{ {} }}}}", another(value)))
+            } else {
+                another(value)
+            });
+        }
+        if let Some(expression) = self.journey.secrets.unexplained(&sent, exchange) {
+            return Some(expression);
+        }
+        let mut others =
+            self.known.range((value.clone(), String::new())..).take_while(|((own, _), _)| own == value);
+        if let Some((_, other)) = others.next().filter(|_| value != "1") {
+            let sentence = "{} is also a saved value; if it is that ID, write the placeholder instead";
+            self.journey.notes.add(sentence, format!("{name} = {value} ({{{{ {} }}}})", other.placeholder));
+        }
+        if !is_in_flow || self.sources.has_quoted(value) {
+            return None;
+        }
+        let is_created = exchange.method == "PUT"
+            && exchange.response.status == 201
+            && exchange.url.path().ends_with(value);
+        let field = name.trim_end_matches(']').rsplit(['[', '.']).next().unwrap_or(name);
+        // As `repo_name` at `/repo/create`.
+        let field = field.strip_prefix(&format!("{}_", exchange.resource())).unwrap_or(field);
+        let template = match place {
+            _ if is_uuid(value) && (*place != Place::Segment || is_created) => {
+                format!("{{{{ {} }}}}", another(value))
+            }
+            Place::Body | Place::Query if is_among(UNIQUE_FIELDS, field) && !is_number(value) => {
+                let (name, domain) = value.split_at(value.find('@').unwrap_or(value.len()));
+                self.literal(name) + "-{{ uuid()[:8] }}" + &self.literal(domain)
+            }
+            _ => return None,
+        };
+        Some(self.make(&sent, template))
+    }
+
+    fn literal(&mut self, text: &str) -> String {
+        if text.len() < 4 { Template::escape(text) } else { self.journey.secrets.literal(text) }
+    }
+}
+
+/// An expression for another key of the same form.
+fn another(key: &str) -> String {
+    let case = if key.contains(char::is_lowercase) { "" } else { " | upper" };
+    let around = |before: &str, middle: String, after: &str| {
+        let [before, after] =
+            [before, after].map(|text| Some(text).filter(|text| !text.is_empty()).map(quoted));
+        Vec::from_iter(before.into_iter().chain([middle]).chain(after)).join(" ~ ")
+    };
+    if let Some(at) = (0..key.len()).find(|at| key.get(*at..at + 36).is_some_and(is_uuid)) {
+        let case = if key[at..at + 36].contains(char::is_uppercase) { " | upper" } else { "" };
+        return around(&key[..at], format!("uuid(){case}"), &key[at + 36..]);
+    }
+    if is_number(key) {
+        // Microseconds, which a 64-bit number and a double both hold.
+        return format!("(now() * 1000000) | int % {}", 10_u64.pow(key.len().clamp(9, 16) as u32));
+    }
+    // Its beginning stays, since that may be a prefix or a time. Hexadecimal digits are valid in most alphabets.
+    let end = key.trim_end_matches(['"', '=']).len();
+    let start = key.floor_char_boundary(end.saturating_sub(12));
+    around(&key[..start], format!("uuid()[-12:]{case}"), &key[end..])
+}

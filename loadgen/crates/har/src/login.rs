@@ -1,0 +1,54 @@
+//! Tells which requests belong to logging in.
+
+use crate::{
+    exchange::{Exchange, header},
+    fields::{Place, Sent},
+    words::{ends_with, identifier, is_among, is_number, is_token, mentions},
+};
+
+/// The routes of the steps that follow a password have one of these.
+const ROUTES: &str = "auth login log-in log_in signin sign-in sign_in session token callback consent saml sso oidc otp 2fa mfa \
+    factor verif confirm challenge";
+/// A login is complete within so many requests after its password.
+const MAX_FURTHER: usize = 12;
+
+/// Whether a value is a code that the user has typed, or that an identity provider has issued, for one login.
+pub(crate) fn is_one_time_code(Sent { name, value, place }: &Sent, exchange: &Exchange) -> bool {
+    let is_typed = (4..=8).contains(&value.len()) && is_number(value);
+    let words = identifier(name);
+    let is_named = words.split('_').any(|word| is_among("otp totp mfa", word))
+        || mentions(name, "2fa onetime one_time one-time samlresponse")
+        || is_among("verification_code auth_code sms_code login_code", &words);
+    let is_code =
+        (is_typed && ends_with(name, "code token")) || (is_token(value) && is_among("code ticket", &words));
+    matches!(place, Place::Body | Place::Query)
+        && ((is_named && (is_typed || is_token(value))) || (is_code && mentions(&exchange.route(), ROUTES)))
+}
+
+/// The number of exchanges up to the end of the login whose password is in the exchange at `start`: up to the last that uses a
+/// one-time code, or gets the first token.
+pub(crate) fn end(exchanges: &[Exchange], sent: &[Vec<Sent>], start: usize) -> usize {
+    let bearer =
+        |one: &'_ Exchange| Some(header(&one.headers, "authorization")?.strip_prefix("Bearer ")?.to_owned());
+    let token = exchanges[start + 1..].iter().find_map(bearer);
+    let hands_out = |one: &Exchange| token.as_ref().is_some_and(|token| one.response.text.contains(token));
+    let (mut last, mut has_token) = (start, hands_out(&exchanges[start]));
+    for (index, one) in exchanges.iter().enumerate().skip(start + 1).take(MAX_FURTHER) {
+        if sent[index].iter().any(|value| is_one_time_code(value, one)) || (!has_token && hands_out(one)) {
+            (last, has_token) = (index, has_token || hands_out(one));
+        } else if one.is_write() && !mentions(&one.route(), ROUTES) {
+            break;
+        }
+    }
+    last + 1
+}
+
+/// Whether a request asks for a new token.
+pub(crate) fn is_renewal(exchange: &Exchange, sent: &[Sent]) -> bool {
+    mentions(&exchange.route(), "refresh renew")
+        || sent.iter().any(|one| mentions(&one.name, "refresh") && is_token(&one.value))
+}
+
+pub(crate) fn is_logout(exchange: &Exchange) -> bool {
+    mentions(&exchange.route().replace(['-', '_'], ""), "logout signout")
+}

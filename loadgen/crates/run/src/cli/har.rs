@@ -1,0 +1,56 @@
+//! `init har`, and the recording that `try` compares with. Neither sends anything.
+
+use std::{
+    fs::{self, File},
+    io::Write as _,
+    path::Path,
+};
+
+use anyhow::{Context as _, ensure};
+use loadgen_console as console;
+use loadgen_har::{Conversion, MAX_FILE, convert};
+use veil_env::files;
+
+/// What `init` calls it.
+pub(super) const NAME: &str = "har";
+
+pub(super) fn read(file: &Path) -> std::io::Result<Vec<u8>> {
+    files::text::take(File::open(file)?, MAX_FILE)
+}
+
+/// Writes a new scenario, or adds to the one that is named.
+pub(super) fn write(file: &Path, origin: Option<&str>, scenario: Option<&Path>) -> anyhow::Result<()> {
+    let path = scenario.unwrap_or(Path::new("scenario.toml"));
+    let exists = path.symlink_metadata().is_ok();
+    ensure!(
+        !exists || scenario.is_some(),
+        "scenario.toml exists: nothing was written; add the flow to it with `--scenario scenario.toml`, or name another file"
+    );
+    let existing =
+        exists.then(|| fs::read_to_string(path)).transpose().with_context(|| path.display().to_string())?;
+    let converted = || anyhow::Ok(convert(&read(file)?, origin, existing.as_deref())?);
+    let Conversion { text, files, notes } =
+        converted().with_context(|| format!("{}: nothing was written", file.display()))?;
+    for (name, content) in files {
+        // Its path has the hash of its content, so one that exists is the same, or the user has edited it.
+        let body = path.with_file_name("").join(name);
+        if body.symlink_metadata().is_err() {
+            let written =
+                fs::create_dir_all(body.with_file_name("")).and_then(|()| fs::write(&body, content));
+            written.with_context(|| body.display().to_string())?;
+        }
+        console::print(&format!("{}\n", veil_types::shown(&body)))?;
+    }
+    let opened = File::options().append(true).create_new(!exists).open(path);
+    opened
+        .and_then(|mut file| file.write_all(text.as_bytes()))
+        .with_context(|| path.display().to_string())?;
+    console::print(&format!("{}\n", path.display()))?;
+    notes.iter().for_each(|note| console::aside(note.replace(veil_types::is_unprintable, " ")));
+    console::remark(format_args!(
+        "next: `evaluation try {0} --recording {1}`, then `evaluation run {0}`",
+        path.display(),
+        file.display()
+    ));
+    Ok(())
+}
