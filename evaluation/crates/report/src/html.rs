@@ -108,7 +108,8 @@ pub(crate) fn render(
         (explorer::render(run, assessment))
         @for (title, content) in &sections { (heading(title)) (content) }
     };
-    Setup::of_run(run).redact_page(&page(&title, &body, Some(explorer::SCRIPT)))
+    let requests = Vec::from_iter(names.own().map(|(_, name)| name));
+    Setup::of_run(run).redact_page(&page(&title, &body, Some(explorer::SCRIPT)), &requests)
 }
 
 /// The index of the fault of which a figure is a close-up.

@@ -72,6 +72,11 @@ impl Setup {
                 .filter_map(|word| word.strip_prefix("-p"))
                 .for_each(|value| self.secrets.add(value.trim_matches(['\'', '"'])));
         }
+        let attached = words
+            .iter()
+            .filter_map(|word| word.strip_prefix("-u")?.split_once(':'))
+            .filter(|(_, rest)| !rest.starts_with(['/', '{']));
+        attached.for_each(|(_, password)| self.secrets.add(password.trim_matches(['\'', '"'])));
         let (is_redis, is_mongo) = (runs(&["redis-cli", "valkey-cli"]), runs(&["mongosh"]));
         for (at, pair) in words.windows(2).enumerate() {
             let secret = match pair[0] {
@@ -129,10 +134,11 @@ impl Setup {
         own.settings.iter().map(|line| own.redact(line)).collect()
     }
 
-    /// A page that `maud` has rendered, without secrets in its text. Its markup, scripts and pictures stay.
-    pub(super) fn redact_page(&self, page: &str) -> String {
+    /// A page that `maud` has rendered, without secrets in its text. Its markup, scripts and pictures stay, and so do the
+    /// `names` of requests.
+    pub(super) fn redact_page(&self, page: &str, names: &[&str]) -> String {
         const ENTITIES: [(&str, &str); 4] = [("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("&", "&amp;")];
-        let secrets = self.secrets.clone().without_common();
+        let secrets = self.secrets.clone().without_common(names);
         let (mut redacted, mut rest) = (String::with_capacity(page.len()), page);
         while let Some(start) = rest.find('<') {
             let (escaped, markup) = rest.split_at(start);
@@ -188,6 +194,7 @@ mod tests {
             "mysql -phunter2",
             "redis-cli -a hunter2",
             "curl -u a:hunter2",
+            "curl -ua:hunter2",
             "curl -H 'Authorization: Bearer hunter2'",
         ] {
             let setup = Setup::of(&format!("check.a.command = ['sh', '-c', {line:?}]"), Secrets::default());
@@ -203,7 +210,7 @@ mod tests {
             Secrets::default(),
         );
         assert_eq!(
-            setup.redact_page("<script>a<code</script><code>-pcode &amp; b&amp;c&lt;d</code>"),
+            setup.redact_page("<script>a<code</script><code>-pcode &amp; b&amp;c&lt;d</code>", &[]),
             "<script>a<code</script><code>-p[redacted] &amp; [redacted]</code>"
         );
     }

@@ -2,6 +2,7 @@
 
 use std::{
     borrow::Cow,
+    cmp::Reverse,
     collections::{BTreeMap, HashMap, HashSet},
     sync::LazyLock,
 };
@@ -14,17 +15,19 @@ use url::Url;
 
 use crate::{
     HarError,
-    body::{Body, list, text},
+    body::{Body, is_binary, list, text},
     exchange::{Call, Exchange, Response, header},
-    words::{Pairs, is_among, listed, mentions, pattern},
+    words::{Pairs, is_among, is_id, listed, mentions, pattern},
 };
 
 const STATIC_TYPES: &str = "image font css script video audio wasm manifest";
 const STATIC_EXTENSIONS: &str = "css js mjs map png jpg jpeg gif svg webp avif ico woff woff2 ttf";
 /// Further requests are only counted, so that tiny entries cannot fill the memory.
 const MAX_EXCHANGES: usize = 200_000;
-/// A response that is no longer only acknowledges its request, as those to telemetry do, bytes.
-const MAX_ACKNOWLEDGEMENT: usize = 20;
+/// A longer response is more than an acknowledgement, bytes.
+const MAX_ACKNOWLEDGEMENT: usize = 80;
+const TELEMETRY_HOSTS: &str =
+    "telemetry analytics metrics logs collector tracking rum sentry stats otel ingest beacon";
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with log.entries")]
@@ -120,43 +123,56 @@ impl Archive {
     /// Its servers, the likeliest application first.
     ///
     /// An application has many different requests that get something back. Telemetry has many requests too, but all alike, and
-    /// only acknowledged. An API may have a host of its own, but one of another site has to be sent credentials.
+    /// only acknowledged. An API may have a host of its own, but one of a site without pages has to be sent credentials.
     pub(crate) fn origins(&self) -> Vec<String> {
-        let distinct = |is_counted: &dyn Fn(&Exchange) -> bool, group: &dyn Fn(&Exchange) -> String| {
-            let mut routes = HashMap::<_, HashSet<_>>::new();
-            for one in self.exchanges.iter().filter(|one| is_counted(one)) {
-                routes.entry(group(one)).or_default().insert((&one.method, one.route()));
+        let sites = HashSet::<String>::from_iter(self.exchanges.iter().filter(|one| is_page(one)).map(site));
+        // By origin: the weight of its different requests, their number, and the position of the first.
+        let (mut scores, mut seen) =
+            (HashMap::<String, (usize, usize, Reverse<usize>)>::new(), HashSet::new());
+        for (position, one) in self.exchanges.iter().enumerate() {
+            let score = scores.entry(one.origin()).or_insert((0, 0, Reverse(position)));
+            let is_own = sites.is_empty()
+                || sites.contains(&site(one))
+                || header(&one.headers, "authorization").is_some();
+            let weight = match () {
+                () if !is_own || is_telemetry(one) => 0,
+                // The page of a single-page application only loads its scripts.
+                () if is_page(one) && !one.is_write() => 1,
+                () => 2,
+            };
+            if seen.insert((one.origin(), &one.method, one.route(), weight)) {
+                *score = (score.0 + weight, score.1 + 1, score.2);
             }
-            HashMap::<_, _>::from_iter(routes.into_iter().map(|(group, routes)| (group, routes.len())))
-        };
-        let pages = distinct(&is_page, &site);
-        let home = self.exchanges.iter().map(site).rev().max_by_key(|site| pages.get(site));
-        let is_useful = |one: &Exchange| {
-            let Response { status, text, is_missing, .. } = &one.response;
-            let is_authorized = header(&one.headers, "authorization").is_some();
-            (pages.is_empty() || is_authorized || Some(site(one)) == home)
-                && (is_page(one) || *is_missing || status / 100 == 3 || text.len() > MAX_ACKNOWLEDGEMENT)
-        };
-        // The pages of a single-page application only load its scripts.
-        let is_action = |one: &Exchange| is_useful(one) && (one.is_write() || !is_page(one));
-        let counts = [&is_useful as &dyn Fn(&Exchange) -> bool, &is_action, &|_| true];
-        let [useful, actions, all] = counts.map(|is_counted| distinct(is_counted, &Exchange::origin));
-        let mut seen = HashSet::new();
-        let mut origins = Vec::from_iter(
-            self.exchanges.iter().map(Exchange::origin).filter(|one| seen.insert(one.clone())),
-        );
-        origins.sort_by_key(|origin| {
-            let [useful, actions, all] =
-                [&useful, &actions, &all].map(|counts| counts.get(origin).unwrap_or(&0));
-            std::cmp::Reverse((useful + actions, *all))
-        });
-        origins
+        }
+        let mut origins = Vec::from_iter(scores);
+        origins.sort_by_key(|(_, score)| Reverse(*score));
+        origins.into_iter().map(|(origin, _)| origin).collect()
     }
 
     pub(crate) fn describe_left_out(&self) -> Option<String> {
         let reasons = self.left_out.iter().map(|(why, count)| format!("{count} {why}"));
         (!self.left_out.is_empty()).then(|| format!("requests left out: {}", listed(reasons)))
     }
+}
+
+/// Whether a request only gets an acknowledgement, or goes to a host that is named for such requests.
+fn is_telemetry(one: &Exchange) -> bool {
+    let Response { status, text, is_missing, .. } = &one.response;
+    let json = Some(&one.response).filter(|_| text.len() <= MAX_ACKNOWLEDGEMENT).map(Response::json);
+    let is_content = |(key, value): (&String, &Value)| is_id(key) || value.is_object() || value.is_array();
+    let is_acknowledged = match json {
+        Some(Value::Object(fields)) => one.method == "POST" && !fields.iter().any(is_content),
+        Some(Value::Null) => {
+            matches!(&*one.method, "GET" | "POST") && !is_page(one) && !is_missing && status / 100 == 2
+        }
+        _ => false,
+    };
+    is_acknowledged
+        || one
+            .url
+            .domain()
+            .and_then(|name| name.split(['.', '-']).next())
+            .is_some_and(|word| is_among(TELEMETRY_HOSTS, word))
 }
 
 fn is_page(one: &Exchange) -> bool {
@@ -219,11 +235,13 @@ fn read(entry: &mut Entry) -> Result<(Exchange, bool), &'static str> {
         headers.push(("Content-Type".to_owned(), text(&data["mimeType"]).to_owned()));
     }
     let length = header(&headers, "content-length").and_then(|length| length.trim().parse().ok());
-    // Some browsers count characters here, so it only shows that there was a body.
-    let size = request["bodySize"].as_u64().filter(|size| *size > 0 && text(&data["text"]).is_empty());
-    let length = length
-        .or(size.map(|size| size as usize))
-        .or((method == "GET").then_some(0).filter(|_| text(&data["text"]).is_empty()));
+    let (recorded, size) = (text(&data["text"]), request["bodySize"].as_u64().map(|size| size as usize));
+    // Some browsers count the characters of a text here, and some write 0 for what they have not kept.
+    let size = size.filter(|size| {
+        *size > 0 && (recorded.is_empty() || (is_binary(recorded) && *size == recorded.chars().count()))
+    });
+    let has_none = recorded.is_empty() && matches!(&*method, "GET" | "HEAD" | "DELETE");
+    let length = length.or(size).or(has_none.then_some(0));
     let (body, has_changed) =
         Body::read(data, header(&headers, "content-type").map_or("", |kind| kind), length);
 

@@ -1,5 +1,7 @@
 //! The body of a request, and whether the recording has all of it.
 
+use std::collections::HashSet;
+
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use url::form_urlencoded;
@@ -48,13 +50,17 @@ impl Body {
         let as_latin1 = || recorded.chars().map(|c| u8::try_from(c).ok()).collect::<Option<Vec<u8>>>();
         let decoded = match length {
             _ if is_base64 => BASE64_STANDARD.decode(recorded).ok(),
+            None if is_binary(recorded) => as_latin1(),
             Some(length) if length != recorded.len() => as_latin1().filter(|bytes| bytes.len() == length),
             _ => None,
         };
         let bytes = decoded.as_deref().unwrap_or(recorded.as_bytes());
         let is_garbled = decoded.is_none() && recorded.contains('\u{fffd}');
         let is_whole = length.map_or(!is_garbled, |length| length == bytes.len());
+        let is_guessed = length.is_none() && !is_base64 && is_binary(recorded) && !recorded.is_ascii();
         let mut body = Self::parse(bytes, kind);
+        // A form of the scenario has neither types for its fields nor this order.
+        let is_rearranged = matches!(&body, Self::Form { fields, files, is_multipart: true } if is_interleaved(fields) || recorded.to_ascii_lowercase().matches("\r\ncontent-type:").count() > files.len());
         let has_changed = match &mut body {
             Self::Form { files, .. } if !files.is_empty() => {
                 for file in files {
@@ -68,7 +74,7 @@ impl Body {
             _ if !is_whole => return (Self::Missing(length), false),
             _ => false,
         };
-        (body, has_changed)
+        (body, has_changed || is_guessed || is_rearranged)
     }
 
     fn without_text(data: &Value, kind: &str, length: Option<usize>) -> Self {
@@ -88,7 +94,8 @@ impl Body {
                 Self::Form { fields, files, is_multipart: is_multipart(kind) }
             }
             Some(1..) => Self::Missing(length),
-            None if is_form(kind) => Self::Missing(None),
+            // Scripts name JSON even if they send nothing.
+            None if !kind.is_empty() && !kind.contains("json") => Self::Missing(None),
             _ => Self::Text(String::new()),
         }
     }
@@ -98,8 +105,7 @@ impl Body {
         if is_multipart(kind) {
             return multipart(bytes).unwrap_or_else(|| Self::Bytes(bytes.to_owned()));
         }
-        let is_binary =
-            |text: &str| text.contains(|c: char| c.is_ascii_control() && !c.is_ascii_whitespace());
+
         match str::from_utf8(bytes) {
             Ok(text) if text.len() > MAX_INLINE || is_binary(text) => Self::Bytes(bytes.to_owned()),
             // Scripts give this type to any body.
@@ -125,6 +131,16 @@ pub(crate) fn text(value: &Value) -> &str {
 
 pub(crate) fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
+}
+
+pub(crate) fn is_binary(text: &str) -> bool {
+    text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace())
+}
+
+/// Whether a name comes again after another one.
+pub(crate) fn is_interleaved(fields: &Pairs) -> bool {
+    let mut seen = HashSet::new();
+    !fields.chunk_by(|a, b| a.0 == b.0).all(|run| seen.insert(&run[0].0))
 }
 
 fn is_multipart(kind: &str) -> bool {

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
-    HarError, MAX_STEPS,
+    HarError,
     archive::Archive,
     body::Body,
     exchange::{Call, Exchange, Response, header, route},
-    expect::{self, is_empty, is_error_name, is_success_name},
+    expect::{is_empty, reports_failure},
     fields::{self, Place, Sent},
     journey::{Journey, Link, Origin},
     secrets::is_jwt,
@@ -86,8 +86,9 @@ impl Reference {
             .rev()
             .filter(|one| counts.contains_key(one))
             .max_by_key(|one| counts[one]);
-        let mut exchanges = archive.into_recording(best.ok_or(HarError::Unrelated)?).exchanges;
-        exchanges.truncate(MAX_STEPS);
+        let mut recording = archive.into_recording(best.ok_or(HarError::Unrelated)?);
+        recording.exchanges.truncate(recording.fitting());
+        let exchanges = recording.exchanges;
         let (journey, mut tokens) = (Journey::of(&exchanges, None), HashMap::new());
         for (position, links) in journey.links.iter().enumerate() {
             let unique = links.iter().enumerate().filter(|(_, link)| link.sent.is_unique());
@@ -175,7 +176,7 @@ impl<'a> Replay<'a> {
 
         let json = live.response.json();
         let request = |at: &usize| format!("{} {}", exchanges[*at].method, exchanges[*at].route());
-        let what = self.response_differs(recorded, &live, &json, !still.is_empty()).or_else(|| {
+        let what = self.response_differs(position, &live, &json, !still.is_empty()).or_else(|| {
             Some(match &broken.first()?.origin {
                 Origin::Response(at, expression) => {
                     format!(
@@ -187,6 +188,10 @@ impl<'a> Replay<'a> {
                     format!("it does not send the {name} that {} has sent this time", request(at))
                 }
                 Origin::Cookie(expression) => format!("it does not send this session's `{expression}`"),
+                Origin::Fresh => format!(
+                    "its {} is not new, so it may get the answer to an earlier request",
+                    broken[0].sent.name
+                ),
             })
         });
         self.sent.insert(position, sent);
@@ -209,6 +214,13 @@ impl<'a> Replay<'a> {
         let Reference { journey, tokens, .. } = self.reference;
         let mut broken = Vec::new();
         for (at, link) in journey.links[position].iter().enumerate() {
+            let is_repeated = |one: &Sent| {
+                one.name == link.sent.name
+                    && (*one == link.sent || self.sent.get(&position).is_some_and(|last| last.contains(one)))
+            };
+            broken.extend(
+                (matches!(link.origin, Origin::Fresh) && sent.iter().any(is_repeated)).then_some(link),
+            );
             let is_own = matches!(link.origin, Origin::Request(first, _) if first == position);
             let Some(now) = self.value_at(&link.origin).filter(|_| !is_own) else { continue };
             let named = |all: &[Sent]| {
@@ -240,31 +252,31 @@ impl<'a> Replay<'a> {
                 Some(self.sent.get(position)?.iter().find(|one| one.name == *name)?.value.clone())
             }
             Origin::Cookie(expression) => evaluate(expression, &self.cookies),
+            Origin::Fresh => None,
         }
     }
 
     /// With `is_suspect`, the request may ask for the wrong thing, so an empty list counts as another shape.
     fn response_differs(
         &self,
-        recorded: &Exchange,
+        position: usize,
         live: &Exchange,
         json: &Value,
         is_suspect: bool,
     ) -> Option<String> {
+        let recorded = &self.reference.exchanges[position];
         let (then, now) = (&recorded.response, &live.response);
         // The browser had that response in its cache.
         if then.status != now.status && (then.status, now.status) != (304, 200) {
             return Some(format!("it got {}, but {} in the recording", now.status, then.status));
         }
         let target = |one: &Exchange| one.location().or_else(|| one.response.url.clone());
-        let is_same = |then: &Url, now: &Url| {
-            let made = &self.reference.journey.made;
-            let same = expect::same_path(then, |part| made.contains(&identifier(part)));
-            pattern(&format!("^{same}")).is_match(&now[url::Position::BeforePath..])
-        };
+        let same = self.reference.journey.targets[position].as_ref().map(|same| pattern(&format!("^{same}")));
         let [was, is] = [recorded, live].map(target);
         if was.is_some() != is.is_some()
-            || was.as_ref().zip(is.as_ref()).is_some_and(|(was, is)| !is_same(was, is))
+            || same
+                .zip(is.as_ref())
+                .is_some_and(|(same, is)| !same.is_match(&is[url::Position::BeforePath..]))
         {
             let [was, is] = [was, is].map(|url| {
                 url.map_or("not redirected".to_owned(), |url| format!("redirected to {}", route(&url)))
@@ -323,16 +335,25 @@ fn shape_differs(path: &str, then: &Value, now: &Value, is_suspect: bool) -> Opt
     let differs = |is: &str, was: &str| Some(format!("{path} is {is}, and was {was} in the recording"));
     match (then, now) {
         (Value::Object(before), Value::Object(fields)) => {
-            let result = fields.iter().find_map(|(key, value)| {
-                let name = identifier(key);
-                if is_error_name(&name) && !is_empty(value) && is_empty(&then[key]) {
-                    return Some(format!("{} is not empty, unlike in the recording", member(path, key)));
-                }
-                (is_success_name(&name) && then[key] == true && *value != true)
-                    .then(|| format!("{} is {value}, and was true in the recording", member(path, key)))
+            // The state of a listed object is not the result of the request.
+            let failed = fields.iter().find(|(key, value)| {
+                !path.contains('…') && reports_failure(key, value) && !reports_failure(key, &then[key])
             });
-            // The keys of a map by ID differ from run to run.
-            let mut named = before.iter().filter(|(key, _)| !is_number(key) && !is_token(key));
+            let result = failed.map(|(key, value)| match value {
+                Value::Bool(_) | Value::Number(_) => {
+                    format!("{} is {value}, unlike in the recording", member(path, key))
+                }
+                _ => format!("{} reports an error, unlike in the recording", member(path, key)),
+            });
+            // The keys of a map by ID or by tag differ from run to run.
+            let is_map = path != "body"
+                && (fields.is_empty() || fields.keys().any(|key| !before.contains_key(key)))
+                && !path.ends_with(']')
+                && before
+                    .values()
+                    .chain(fields.values())
+                    .all(|one| before.values().next().map(kind) == Some(kind(one)));
+            let mut named = before.iter().filter(|(key, _)| !is_map && !is_number(key) && !is_token(key));
             result.or_else(|| {
                 named.find_map(|(key, before)| match fields.get(key) {
                     Some(value) => shape_differs(&member(path, key), before, value, is_suspect),

@@ -1,5 +1,7 @@
 //! Writes the conditions by which a response is like the recorded one.
 
+use std::collections::HashSet;
+
 use serde_json::Value;
 use url::Url;
 
@@ -10,6 +12,8 @@ use crate::{
 
 /// An API reports its result in fields that are nested at most so deeply, as in `data.addNote.errors`.
 const MAX_DEPTH: usize = 2;
+/// What `status` says after a failure.
+const FAILED: &str = "error fail failed failure";
 
 /// The conditions that a successful response has met, and that a failure with the same status would not.
 pub(crate) fn conditions(exchange: &Exchange, json: &Value) -> Vec<String> {
@@ -24,7 +28,8 @@ pub(crate) fn conditions(exchange: &Exchange, json: &Value) -> Vec<String> {
 
 fn of_body(exchange: &Exchange, json: &Value) -> Vec<String> {
     let is_graphql = exchange.call.as_ref().is_some_and(|call| call.is_graphql)
-        || exchange.url.path().ends_with("graphql");
+        || exchange.url.path().ends_with("graphql")
+        || exchange.url.query_pairs().any(|(name, query)| name == "query" && query.ends_with('}'));
     let mut all = Vec::new();
     match json {
         _ if is_failure(json) => {}
@@ -41,9 +46,14 @@ fn of_body(exchange: &Exchange, json: &Value) -> Vec<String> {
             flags("body", json, MAX_DEPTH, &mut all);
         }
         Value::Object(_) => {
-            flags("body", json, usize::from(exchange.call.is_some()), &mut all);
+            flags("body", json, 1, &mut all);
             if all.is_empty() && exchange.is_write() {
                 all.push("not (body.error or body.errors)".to_owned());
+                let states = ["status", "result"].into_iter().filter(|key| json[key].is_string());
+                all.extend(
+                    states
+                        .map(|key| format!("body.{key} | lower not in ['{}']", FAILED.replace(' ', "', '"))),
+                );
             }
         }
         _ => {}
@@ -59,6 +69,10 @@ fn flags(path: &str, json: &Value, depth: usize, all: &mut Vec<String>) {
         let (name, field) = (identifier(key), member(path, key));
         match value {
             Value::Bool(true) if is_success_name(&name) => all.push(field),
+            Value::Number(_) if is_success_name(&name) && is_yes(value) => all.push(field),
+            Value::String(word) if is_success_name(&name) && is_yes(value) => {
+                all.push(format!("{field} == {}", quoted(word)))
+            }
             _ if is_error_name(&name) && is_empty(value) => all.push(format!("not {field}")),
             Value::String(word)
                 if is_among("status result code", &name) && is_among("ok success", &word.to_lowercase()) =>
@@ -78,11 +92,26 @@ fn flags(path: &str, json: &Value, depth: usize, all: &mut Vec<String>) {
     }
 }
 
-pub(crate) fn is_success_name(name: &str) -> bool {
+fn is_yes(value: &Value) -> bool {
+    *value == true
+        || *value == 1
+        || value.as_str().is_some_and(|word| is_among("true yes 1", &word.to_lowercase()))
+}
+
+/// Whether a field says that its request has failed.
+pub(crate) fn reports_failure(key: &str, value: &Value) -> bool {
+    let name = identifier(key);
+    (is_error_name(&name) && !is_empty(value))
+        || (is_success_name(&name) && (is_empty(value) || *value == "false") && !value.is_null())
+        || (is_among("status result", &name)
+            && value.as_str().is_some_and(|word| is_among(FAILED, &word.to_lowercase())))
+}
+
+fn is_success_name(name: &str) -> bool {
     is_among("ok success succeeded successful is_success", name)
 }
 
-pub(crate) fn is_error_name(name: &str) -> bool {
+fn is_error_name(name: &str) -> bool {
     is_among("error errors user_errors error_message", name)
 }
 
@@ -100,20 +129,23 @@ pub(crate) fn is_failure(json: &Value) -> bool {
         Value::Array(list) => {
             list.iter().any(|one| ["error", "errors"].iter().any(|key| !is_empty(&one[key])))
         }
-        _ => json.as_object().into_iter().flatten().any(|(key, value)| {
-            let name = identifier(key);
-            (is_error_name(&name) && !is_empty(value)) || (is_success_name(&name) && *value == false)
-        }),
+        _ => json.as_object().into_iter().flatten().any(|(key, value)| reports_failure(key, value)),
     }
 }
 
-/// A pattern for the paths of the same kind as that of this URL. `varies` tells the segments that a flow makes itself.
-pub(crate) fn same_path(url: &Url, varies: impl Fn(&str) -> bool) -> String {
-    let parts = url.path().split('/').map(|part| match part {
+/// A pattern for the paths of the same kind as that of this URL. `made` has the identifiers of the values that a flow makes
+/// itself. A last segment may be a name that the server has made, unless an earlier request `was_seen` with it.
+pub(crate) fn same_path(url: &Url, made: &HashSet<String>, was_seen: impl Fn(&str) -> bool) -> String {
+    let last = url.path().matches('/').count();
+    let parts = url.path().split('/').enumerate().map(|(at, part)| match part {
         _ if is_number(part) => "[0-9]+".to_owned(),
-        _ if part.contains(|c: char| c.is_ascii_digit()) || is_token(part) || varies(part) => {
+        _ if part.contains(|c: char| c.is_ascii_digit())
+            || is_token(part)
+            || made.contains(&identifier(part)) =>
+        {
             "[^/]+".to_owned()
         }
+        _ if at == last && at > 1 && !part.is_empty() && !was_seen(part) => "[^/]+".to_owned(),
         _ => verbatim(part),
     });
     // A form that is refused may return to the same page, with the error in the query.

@@ -9,9 +9,9 @@ use serde::de::IgnoredAny;
 use url::form_urlencoded;
 
 use crate::{
-    body::Body,
+    body::{Body, is_interleaved},
     exchange::{Exchange, header},
-    words::{Pairs, identifier, is_id, is_number, is_token, pattern},
+    words::{Pairs, identifier, is_id, is_number, is_token, mentions, pattern},
 };
 
 /// The beginnings of the headers that a browser adds, or that belong to one connection, cache or trace.
@@ -47,7 +47,13 @@ impl Sent {
 
     /// Whether it may differ from run to run.
     pub(crate) fn may_vary(&self) -> bool {
-        self.is_segment() || self.is_unique() || (is_id(&self.name) && self.value != "0")
+        let is_long_number = self.value.len() > 3 && is_number(&self.value);
+        let is_nonce = self.value.len() > 5 && mentions(&self.name, "nonce csrf xsrf token");
+        self.is_segment()
+            || self.is_unique()
+            || is_long_number
+            || is_nonce
+            || (is_id(&self.name) && self.value != "0")
     }
 
     /// Whether an equal text in a response is this value, wherever it stands.
@@ -110,6 +116,11 @@ pub(crate) fn rewrite(exchange: &Exchange, filler: &mut dyn Filler) -> Templates
     match &exchange.body {
         Body::Text(text) if is_json(text) => templates.body = rewriter.json(text),
         Body::Text(text) => templates.body = rewriter.text("", text),
+        // A table of the scenario would put the fields of one name together.
+        Body::Form { fields, is_multipart: false, .. } if is_interleaved(fields) => {
+            let encoded = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+            templates.body = rewriter.query(Place::Body, &encoded);
+        }
         Body::Form { fields, .. } => {
             let field =
                 |(name, value): &(String, String)| match value.starts_with(['{', '[']) && is_json(value) {
@@ -122,8 +133,11 @@ pub(crate) fn rewrite(exchange: &Exchange, filler: &mut dyn Filler) -> Templates
     }
     templates.headers = rewriter.headers();
     templates.path = rewriter.path();
-    templates.query =
-        exchange.url.query().map(|query| format!("?{}", rewriter.query(query))).unwrap_or_default();
+    templates.query = exchange
+        .url
+        .query()
+        .map(|query| format!("?{}", rewriter.query(Place::Query, query)))
+        .unwrap_or_default();
     templates
 }
 
@@ -157,7 +171,7 @@ impl Rewriter<'_> {
                     Body::Text(text) => {
                         !text.is_empty() && (value != "application/json" || !text.starts_with(['{', '[']))
                     }
-                    Body::Form { .. } => false,
+                    Body::Form { fields, is_multipart, .. } => !is_multipart && is_interleaved(fields),
                     Body::Bytes(_) | Body::Missing(_) => true,
                 },
                 // Over HTTPS, CSRF protection asks for it.
@@ -210,11 +224,11 @@ impl Rewriter<'_> {
         Vec::from_iter(segments).join("/")
     }
 
-    fn query(&mut self, query: &str) -> String {
+    fn query(&mut self, place: Place, query: &str) -> String {
         let pairs = query.split('&').map(|pair| {
             match pair.split_once('=').zip(form_urlencoded::parse(pair.as_bytes()).next()) {
                 Some(((key, raw), (name, value))) => {
-                    format!("{}={}", Template::escape(key), self.field(Place::Query, &name, &value, raw))
+                    format!("{}={}", Template::escape(key), self.field(place, &name, &value, raw))
                 }
                 None => self.text("", pair),
             }
@@ -237,7 +251,12 @@ impl Rewriter<'_> {
             };
             let value: String = serde_json::from_str(raw).unwrap_or_default();
             if rest.trim_start().starts_with(':') {
-                key = value;
+                // As in `"idempotency": {"key": …`.
+                key = if mentions(&key, "idempoten") && template.trim_end().ends_with('{') {
+                    format!("{key}_{value}")
+                } else {
+                    value
+                };
                 template += &Template::escape(raw);
             } else {
                 template += &format!("\"{}\"", self.field(Place::Body, &key, &value, inner));

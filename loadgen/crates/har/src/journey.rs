@@ -10,19 +10,14 @@ use crate::{
     exchange::{Exchange, header},
     expect,
     fields::{self, Filler, Place, Sent, Templates},
-    login,
+    fresh, login,
     secrets::{Secrets, is_jwt},
     sources::{self, Source, Sources},
     words::{
-        Numbering, Pairs, ends_with, identifier, is_among, is_number, is_token, is_uuid, listed, mentions,
-        numbered, quoted,
+        self, Numbering, Pairs, ends_with, identifier, is_among, is_token, listed, mentions, numbered, quoted,
     },
 };
 
-/// Applications often refuse a second object with the same value of such a field.
-const UNIQUE_FIELDS: &str = "name title slug username email";
-/// A field or header with one of these in its name, without signs, tells one request from another.
-const REQUEST_KEYS: &str = "idempoten dedup nonce requestid requestkey requesttoken correlationid mutationid clienttoken clientmsgid";
 /// No value can have one of these names.
 const RESERVED: &str = "vars env key value client run body status headers cookies text url random uuid now range dict \
     self loop true false none in is if else not and or";
@@ -62,6 +57,8 @@ pub(crate) enum Origin {
     Request(usize, String),
     /// This expression takes it from the user's cookies.
     Cookie(String),
+    /// The client makes it up for each request.
+    Fresh,
 }
 
 /// What the user should know: sentences with `{}`, each with what it is about.
@@ -84,6 +81,8 @@ pub(crate) struct Journey {
     pub(crate) steps: Vec<Step>,
     /// The links of each step.
     pub(crate) links: Vec<Vec<Link>>,
+    /// For each step that was redirected, a pattern for the paths of the same kind.
+    pub(crate) targets: Vec<Option<String>>,
     /// How many steps are the login.
     pub(crate) login: usize,
     /// The conditions for a response that asks for another login.
@@ -137,6 +136,8 @@ struct Builder<'a> {
     spans: HashMap<String, Span>,
     numbering: Numbering,
     credentials: Vec<Credential>,
+    /// The segments of the paths so far.
+    segments: HashSet<String>,
     /// Whether a response has had a token.
     has_tokens: bool,
 }
@@ -166,7 +167,7 @@ impl Journey {
         for (step, all) in sent.iter().enumerate() {
             all.iter().for_each(|one| uses.entry(&*one.value).or_insert((&*one.name, step)).1 = step);
         }
-        let (known, spans, numbering, credentials, has_tokens) = Default::default();
+        let (known, spans, numbering, credentials, segments, has_tokens) = Default::default();
         let sources = Sources::new(exchanges, &sent);
         let mut builder = Builder {
             exchanges,
@@ -179,6 +180,7 @@ impl Journey {
             spans,
             numbering,
             credentials,
+            segments,
             has_tokens,
         };
         exchanges.iter().for_each(|exchange| builder.add(exchange));
@@ -261,9 +263,10 @@ impl Builder<'_> {
                     &step.name,
                 );
             }
-            Body::Missing(None) => {
-                notes.add("warning: the recording lacks the form of {}; write its fields", &step.name)
-            }
+            Body::Missing(None) => notes.add(
+                "warning: the recording lacks the body of {}; write its `form`, `body` or `body_file`",
+                &step.name,
+            ),
             Body::Missing(Some(length)) => {
                 let file = format!("{}-{length}.body", step.name);
                 let sentence = match header(&step.templates.headers, "content-type") {
@@ -300,7 +303,7 @@ impl Builder<'_> {
     }
 
     fn add_expectations(&mut self, step: &mut Step, exchange: &Exchange, json: &Value) {
-        let Journey { notes, made, .. } = &mut self.journey;
+        let Journey { notes, made, targets, .. } = &mut self.journey;
         step.until = expect::until(exchange, json);
         if step.until.is_none() && exchange.earlier.len() > 1 {
             notes.add(
@@ -308,13 +311,23 @@ impl Builder<'_> {
                 &step.name,
             );
         }
-        let same_path = |url: &url::Url| expect::same_path(url, |part| made.contains(&identifier(part)));
+        self.segments.extend(exchange.url.path().split('/').map(str::to_owned));
+        let same_path = |url: &url::Url| expect::same_path(url, made, |part| self.segments.contains(part));
+        targets.push(exchange.location().as_ref().or(exchange.response.url.as_ref()).map(same_path));
         step.redirects = exchange.response.url.is_some();
         match exchange.response.status {
             200..300 | 304 => {
                 // A form that is refused comes back with 200 too, but stays at its URL.
                 let pattern = exchange.response.url.as_ref().map(|url| format!("//[^/]+{}", same_path(url)));
-                step.conditions.extend(pattern.map(|pattern| format!("url | regex({})", quoted(&pattern))));
+                if let Some(pattern) = pattern {
+                    step.conditions.push(format!("url | regex({})", quoted(&pattern)));
+                    let (own, path) = (&exchange.url, exchange.url.path());
+                    let may_return = exchange.response.url.as_ref().is_some_and(|url| url.path() != path)
+                        && !step.templates.path.contains('{');
+                    if may_return && words::pattern(&pattern).is_match(own.as_str()) {
+                        step.conditions.push(format!("url is not endingwith {}", quoted(path)));
+                    }
+                }
                 step.conditions.extend(expect::conditions(exchange, json));
                 if exchange.is_write() && expect::is_failure(json) {
                     notes.add(
@@ -345,6 +358,9 @@ impl Builder<'_> {
         let Self { exchanges, sent, uses, journey, known, credentials, has_tokens, .. } = self;
         let is_asked_for = login::is_renewal(&exchanges[step], &sent[step]);
         sources::fields(&exchanges[step].response, json, |key, expression, value| {
+            let (bearer, is_header) = (value.strip_prefix("Bearer "), || expression().starts_with("headers"));
+            let value = bearer.unwrap_or(value);
+            let expression = || expression() + if bearer.is_some() { " | regex('Bearer (.+)')" } else { "" };
             if !is_token(value) || (credentials.is_empty() && *has_tokens) {
                 return;
             }
@@ -353,12 +369,18 @@ impl Builder<'_> {
             let key = identifier(key);
             let is_new = !known.contains_key(&(value.to_owned(), String::new()));
             for old in credentials.iter_mut().filter(|_| is_new && step >= journey.login) {
-                let has_same_key = key == old.names[0];
+                let has_same_key =
+                    key.ends_with(&old.names[0]) || (bearer.is_some() && old.names[1] == "token");
                 let has_same_use = uses.get(value).is_some_and(|(name, _)| *name == old.names[1]);
                 let is_retired = uses.get(&*old.value).is_none_or(|(_, last)| *last <= step);
                 let is_renewed = match is_asked_for {
                     true => has_same_use || (has_same_key && !uses.contains_key(value)),
-                    false => has_same_key && has_same_use && is_retired,
+                    // Some servers send the next token with every response.
+                    false => {
+                        has_same_key
+                            && is_retired
+                            && (has_same_use || (is_header() && !uses.contains_key(value)))
+                    }
                 };
                 let save = &mut journey.steps[step].save;
                 if is_renewed && save.iter().all(|(name, _)| *name != old.placeholder) {
@@ -461,7 +483,7 @@ impl Builder<'_> {
 impl Filler for Builder<'_> {
     fn expression(&mut self, sent: Sent) -> Option<String> {
         let index = self.journey.steps.len();
-        let (exchange, Sent { name, value, place }) = (&self.exchanges[index], &sent);
+        let (exchange, Sent { name, value, .. }) = (&self.exchanges[index], &sent);
         if let Some(expression) = self.journey.secrets.known(&sent, &self.passwords[index]) {
             if self.journey.secrets.is_cookie(value) {
                 self.journey.links[index].push(Link { sent, origin: Origin::Cookie(expression.clone()) });
@@ -472,16 +494,14 @@ impl Filler for Builder<'_> {
             return Some(expression);
         }
         let is_in_flow = exchange.is_write() && index >= self.journey.login;
-        let is_key = *place != Place::Segment
-            && mentions(&name.replace(['-', '_'], ""), REQUEST_KEYS)
-            && value.len() > 1;
-        if is_key && !exchange.cookies.iter().any(|(_, own)| own == value) {
+        let is_made_up =
+            !self.sources.has_quoted(value) && exchange.cookies.iter().all(|(_, own)| own != value);
+        if fresh::is_request_key(&sent) && (is_made_up || !sent.is_unique() && mentions(name, "idempoten")) {
+            self.journey.links[index].push(Link { sent: sent.clone(), origin: Origin::Fresh });
+            let another = fresh::another(value);
             // A later request may refer to the key of a write.
-            return Some(if is_in_flow {
-                self.make(&sent, format!("{{{{ {} }}}}", another(value)))
-            } else {
-                another(value)
-            });
+            let is_shared = is_in_flow && value.len() > 1;
+            return Some(if is_shared { self.make(&sent, format!("{{{{ {another} }}}}")) } else { another });
         }
         if let Some(expression) = self.journey.secrets.unexplained(&sent, exchange) {
             return Some(expression);
@@ -492,20 +512,9 @@ impl Filler for Builder<'_> {
             let sentence = "{} is also a saved value; if it is that ID, write the placeholder instead";
             self.journey.notes.add(sentence, format!("{name} = {value} ({{{{ {} }}}})", other.placeholder));
         }
-        if !is_in_flow || self.sources.has_quoted(value) {
-            return None;
-        }
-        let is_created = exchange.method == "PUT"
-            && exchange.response.status == 201
-            && exchange.url.path().ends_with(value);
-        let field = name.trim_end_matches(']').rsplit(['[', '.']).next().unwrap_or(name);
-        // As `repo_name` at `/repo/create`.
-        let field = field.strip_prefix(&format!("{}_", exchange.resource())).unwrap_or(field);
-        let template = match place {
-            _ if is_uuid(value) && (*place != Place::Segment || is_created) => {
-                format!("{{{{ {} }}}}", another(value))
-            }
-            Place::Body | Place::Query if is_among(UNIQUE_FIELDS, field) && !is_number(value) => {
+        let template = match is_in_flow && is_made_up {
+            true if fresh::is_new_id(&sent, exchange) => format!("{{{{ {} }}}}", fresh::another(value)),
+            true if fresh::is_unique_name(&sent, exchange) => {
                 let (name, domain) = value.split_at(value.find('@').unwrap_or(value.len()));
                 self.literal(name) + "-{{ uuid()[:8] }}" + &self.literal(domain)
             }
@@ -517,26 +526,4 @@ impl Filler for Builder<'_> {
     fn literal(&mut self, text: &str) -> String {
         if text.len() < 4 { Template::escape(text) } else { self.journey.secrets.literal(text) }
     }
-}
-
-/// An expression for another key of the same form.
-fn another(key: &str) -> String {
-    let case = if key.contains(char::is_lowercase) { "" } else { " | upper" };
-    let around = |before: &str, middle: String, after: &str| {
-        let [before, after] =
-            [before, after].map(|text| Some(text).filter(|text| !text.is_empty()).map(quoted));
-        Vec::from_iter(before.into_iter().chain([middle]).chain(after)).join(" ~ ")
-    };
-    if let Some(at) = (0..key.len()).find(|at| key.get(*at..at + 36).is_some_and(is_uuid)) {
-        let case = if key[at..at + 36].contains(char::is_uppercase) { " | upper" } else { "" };
-        return around(&key[..at], format!("uuid(){case}"), &key[at + 36..]);
-    }
-    if is_number(key) {
-        // Microseconds, which a 64-bit number and a double both hold.
-        return format!("(now() * 1000000) | int % {}", 10_u64.pow(key.len().clamp(9, 16) as u32));
-    }
-    // Its beginning stays, since that may be a prefix or a time. Hexadecimal digits are valid in most alphabets.
-    let end = key.trim_end_matches(['"', '=']).len();
-    let start = key.floor_char_boundary(end.saturating_sub(12));
-    around(&key[..start], format!("uuid()[-12:]{case}"), &key[end..])
 }

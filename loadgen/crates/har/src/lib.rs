@@ -9,6 +9,7 @@ mod compare;
 mod exchange;
 mod expect;
 mod fields;
+mod fresh;
 mod journey;
 mod login;
 mod recording;
@@ -21,15 +22,13 @@ mod words;
 
 use std::collections::BTreeMap;
 
-use loadgen_scenario::{OperationId, ScenarioError, ScenarioText};
+use loadgen_scenario::{ScenarioError, ScenarioText};
 
 pub use self::compare::{Difference, Reference, Replay};
 use self::{archive::Archive, journey::Journey};
 
 /// The maximum size of a recording, bytes.
 pub const MAX_FILE: u64 = 1 << 30;
-/// A scenario also needs names for its flows, and may have requests of its own.
-const MAX_STEPS: usize = OperationId::MAX_OWN - 100;
 
 /// Why a recording cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -89,7 +88,7 @@ pub fn convert(har: &[u8], origin: Option<&str>, existing: Option<&str>) -> Resu
     let mut recording = archive.into_recording(origin);
     let all = recording.exchanges.len();
     let room = (ScenarioText::MAX_BYTES as usize).saturating_sub(existing.map_or(0, str::len));
-    let mut count = all.min(MAX_STEPS);
+    let mut count = recording.fitting();
     let (journey, text) = loop {
         let journey = Journey::of(&recording.exchanges[..count], recording.expiry.clone());
         let text = render::scenario(&journey, &recording.origin, tables.as_ref());

@@ -3,26 +3,39 @@
 use crate::{
     exchange::{Exchange, header},
     fields::{Place, Sent},
-    words::{ends_with, identifier, is_among, is_number, is_token, mentions},
+    words::{identifier, is_among, is_number, is_token, mentions},
 };
 
-/// The routes of the steps that follow a password have one of these.
-const ROUTES: &str = "auth login log-in log_in signin sign-in sign_in session token callback consent saml sso oidc otp 2fa mfa \
-    factor verif confirm challenge";
+/// The routes of the steps that follow a password have one of these words.
+const ROUTES: &str = "auth oauth oauth2 authorize authenticate authentication login signin sign session sessions token callback \
+    consent saml sso oidc otp totp 2fa mfa factor step verify verification confirm challenge";
 /// A login is complete within so many requests after its password.
 const MAX_FURTHER: usize = 12;
 
 /// Whether a value is a code that the user has typed, or that an identity provider has issued, for one login.
 pub(crate) fn is_one_time_code(Sent { name, value, place }: &Sent, exchange: &Exchange) -> bool {
-    let is_typed = (4..=8).contains(&value.len()) && is_number(value);
+    let digits = value.replace([' ', '-'], "");
+    let is_typed = (4..=8).contains(&digits.len()) && is_number(&digits);
     let words = identifier(name);
     let is_named = words.split('_').any(|word| is_among("otp totp mfa", word))
         || mentions(name, "2fa onetime one_time one-time samlresponse")
-        || is_among("verification_code auth_code sms_code login_code", &words);
+        || words
+            .strip_suffix("_code")
+            .is_some_and(|kind| is_among("verification auth sms login recovery backup", kind));
     let is_code =
-        (is_typed && ends_with(name, "code token")) || (is_token(value) && is_among("code ticket", &words));
+        (is_typed && is_among("code token", &words)) || (is_token(value) && is_among("code ticket", &words));
+    let is_issued = words == "code" && *place == Place::Query && is_token(value) && value.len() >= 20;
     matches!(place, Place::Body | Place::Query)
-        && ((is_named && (is_typed || is_token(value))) || (is_code && mentions(&exchange.route(), ROUTES)))
+        && ((is_named && (is_typed || value.len() >= 8))
+            || is_issued
+            || (is_code && is_login_route(exchange)))
+}
+
+fn is_login_route(exchange: &Exchange) -> bool {
+    let route = exchange.route();
+    route
+        .split(['/', ' '])
+        .any(|part| is_among(ROUTES, part) || identifier(part).split('_').any(|word| is_among(ROUTES, word)))
 }
 
 /// The number of exchanges up to the end of the login whose password is in the exchange at `start`: up to the last that uses a
@@ -36,7 +49,7 @@ pub(crate) fn end(exchanges: &[Exchange], sent: &[Vec<Sent>], start: usize) -> u
     for (index, one) in exchanges.iter().enumerate().skip(start + 1).take(MAX_FURTHER) {
         if sent[index].iter().any(|value| is_one_time_code(value, one)) || (!has_token && hands_out(one)) {
             (last, has_token) = (index, has_token || hands_out(one));
-        } else if one.is_write() && !mentions(&one.route(), ROUTES) {
+        } else if one.is_write() && !is_login_route(one) {
             break;
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use loadgen_scenario::{OperationId, ScenarioText};
 use url::Position;
 
 use crate::{
@@ -11,6 +12,8 @@ use crate::{
     words::{listed, quoted},
 };
 
+/// A scenario also needs names for its flows, and may have requests of its own.
+const MAX_STEPS: usize = OperationId::MAX_OWN - 100;
 /// A redirect or a retry comes within this many requests.
 const NEARBY: usize = 200;
 /// How many responses to earlier polls are kept.
@@ -23,6 +26,25 @@ pub(crate) struct Recording {
     /// A condition for the responses that refuse an expired token with another status than 401.
     pub(crate) expiry: Option<String>,
     pub(crate) notes: Vec<String>,
+}
+
+impl Recording {
+    /// How many of its requests a scenario may have room for. Each value that they send takes memory until they are converted.
+    pub(crate) fn fitting(&self) -> usize {
+        let mut room = ScenarioText::MAX_BYTES as usize;
+        let fits = |one: &&Exchange| {
+            let body = match &one.body {
+                Body::Text(text) => text.len(),
+                Body::Form { fields, .. } => {
+                    fields.iter().map(|(name, value)| name.len() + value.len()).sum()
+                }
+                Body::Bytes(_) | Body::Missing(_) => 0,
+            };
+            room = room.saturating_sub(one.url.as_str().len() + body);
+            room > 0
+        };
+        self.exchanges.iter().take(MAX_STEPS).take_while(fits).count().max(1)
+    }
 }
 
 impl Archive {
@@ -72,7 +94,7 @@ impl Archive {
             }),
             (changed.collect(), |all| {
                 format!(
-                    "the recorded body of {all} differs from what was sent, in its length or encoding; check it"
+                    "the body of {all} may differ from what the browser sent, in its length, its encoding or its parts; check it"
                 )
             }),
             (unknown.collect(), |all| {

@@ -30,14 +30,11 @@ pub(crate) struct Secrets {
     strong: Tokens,
     /// The names of the fields that pages show as dots.
     masked: HashSet<String>,
+    /// Passwords that are also the name of their user.
+    user_names: HashSet<String>,
     numbering: Numbering,
     /// The environment variables that the user has to set, each with the name of its field.
     pub(crate) variables: Vec<(String, String)>,
-}
-
-/// A password such as `admin` is also the name of a role.
-fn is_strong(secret: &str) -> bool {
-    secret.len() >= 8 && !secret.chars().all(char::is_lowercase)
 }
 
 impl Secrets {
@@ -48,11 +45,19 @@ impl Secrets {
         Self { masked: names.flatten().collect(), ..Self::default() }
     }
 
-    fn is_password(&self, name: &str) -> bool {
+    /// Whether a secret occurs nowhere by chance. A password such as `admin` is also the name of a role.
+    fn is_strong(&self, secret: &str) -> bool {
+        let shortest = if secret.chars().all(char::is_lowercase) { 12 } else { 8 };
+        secret.len() >= shortest && !self.user_names.contains(secret)
+    }
+
+    fn is_password(&self, name: &str, value: &str) -> bool {
         let name_without_number = name.trim_end_matches(|c: char| c.is_ascii_digit());
-        self.masked.contains(name)
-            || mentions(name, "password passwd passphrase passcode")
-            || ends_with(name_without_number, "pass pw pwd pin secret")
+        !is_flag(value)
+            && (self.masked.contains(name)
+                || mentions(name, "password passwd passphrase passcode")
+                || ends_with(name_without_number, "pass pw pwd secret")
+                || (is_number(value) && ends_with(name, "pin")))
     }
 
     /// Takes note of the passwords in the body of a request, and returns them.
@@ -62,7 +67,13 @@ impl Secrets {
         if let (Body::Text(text), true) = (&exchange.body, found.iter().any(|(name, _)| name == "value")) {
             labelled_values("", &serde_json::from_str(text).unwrap_or_default(), &mut found);
         }
-        found.retain(|(name, value)| self.is_password(name) && !is_flag(value));
+        let (found, others): (Vec<_>, Vec<_>) =
+            found.into_iter().partition(|(name, value)| self.is_password(name, value));
+        let is_password = |value: &String| found.iter().any(|(_, password)| password == value);
+        let users = others
+            .into_iter()
+            .filter(|(name, value)| mentions(name, "user login mail") && is_password(value));
+        self.user_names.extend(users.map(|(_, value)| value));
         found.iter().for_each(|(name, value)| drop(self.variable("PASSWORD", name, value)));
         // OAuth's `client_secret` is not the user's.
         found.into_iter().filter(|(name, _)| !mentions(name, "client")).map(|(_, value)| value).collect()
@@ -74,15 +85,13 @@ impl Secrets {
         Sent { name, value, place }: &Sent,
         passwords: &[String],
     ) -> Option<String> {
-        if *place != Place::Segment && *place != Place::Within && self.is_password(name) && !is_flag(value) {
+        if *place != Place::Segment && *place != Place::Within && self.is_password(name, value) {
             return Some(self.variable("PASSWORD", name, value));
         }
-        let is_repeated =
-            passwords.contains(value) && mentions(name, "again confirm repeat retype verif value");
-        // A test account's name may be its password too.
-        let is_user = mentions(name, "user login mail") && *place != Place::Segment && !self.is_cookie(value);
-        let expression =
-            self.expressions.get(value).filter(|_| is_repeated || (is_strong(value) && !is_user));
+        let is_repeated = (passwords.contains(value)
+            && mentions(name, "again confirm repeat retype verif value"))
+            || (*place == Place::Body && is_among("current old", name));
+        let expression = self.expressions.get(value).filter(|_| is_repeated || self.is_strong(value));
         expression.cloned()
     }
 
@@ -122,7 +131,7 @@ impl Secrets {
     }
 
     fn insert(&mut self, secret: &str, expression: String) {
-        if is_strong(secret) {
+        if self.is_strong(secret) {
             self.strong.insert(secret);
         }
         self.expressions.insert(secret.to_owned(), expression);
@@ -147,17 +156,17 @@ impl Secrets {
     pub(crate) fn literal(&mut self, text: &str) -> String {
         static EMBEDDED: LazyLock<Regex> = LazyLock::new(|| {
             pattern(
-                r#"(?i)(passw(?:or)?d|pwd|secret|token|api[-_]?key)(?:\\*"?\s*[:=]\s*\\*["']([^"'\\]+)|>([^<\s][^<]*)</|=([^&\s"]+))"#,
+                r#"(?i)(passw(?:or)?d|pwd|secret|token|api[-_]?key|sess(?:ion)?id|card[-_]?number|cv[cv]|\botp)(?:\\*"?\s*[:=]\s*\\*["']([^"'\\]+)|>([^<\s][^<]*)</|=([^&\s"]+))"#,
             )
         });
         let mut found = Vec::new();
         for groups in Some(text)
-            .filter(|text| mentions(text, "pass pwd secret token key"))
+            .filter(|text| mentions(text, "pass pwd secret token key sess card cv otp"))
             .into_iter()
             .flat_map(|text| EMBEDDED.captures_iter(text))
         {
             let Some(secret) = (2..=4).find_map(|group| groups.get(group)) else { continue };
-            let wish = if self.is_password(&groups[1]) {
+            let wish = if self.is_password(&groups[1], secret.as_str()) {
                 "PASSWORD".into()
             } else {
                 identifier(&groups[1]).to_uppercase()
@@ -190,11 +199,16 @@ pub(crate) fn is_jwt(value: &str) -> bool {
 fn is_key(Sent { name, value, place }: &Sent) -> bool {
     let is_random =
         value.len() >= 24 && is_token(value) && !is_uuid(value) && !value.contains(['/', '.', ',', ';', '"']);
+    let words = identifier(name);
+    let is_api_key = is_among("key app_key client_key auth_key user_key", &words)
+        || (*place == Place::Header && words.ends_with("_key"));
     let shortest = if *place == Place::Body { 20 } else { 10 };
     match place {
-        _ if ends_with(name, "session sid appid") => value.len() >= 6 && !value.contains(' '),
-        _ if ends_with(name, "key") => {
-            value.len() >= shortest && (is_token(value) || value.chars().all(char::is_alphanumeric))
+        _ if ends_with(name, "session sid appid") || words.ends_with("sessid") => {
+            is_token(value) || (*place == Place::Header && value.len() >= 6)
+        }
+        _ if is_api_key => {
+            value.len() >= shortest && (is_token(value) || value.len() >= 20) && !value.contains([' ', '/'])
         }
         Place::Header => {
             is_random && !mentions(name, "version hash build commit release digest md5 sha match action")

@@ -117,6 +117,8 @@ fn a_step_expects_what_showed_success_in_its_response() {
             "not body.errors\", \"body.data.add\", \"not body.data.add.userErrors",
         ),
         ("{}", r#"{"ok":true}"#, "expect = \"body.ok\""),
+        ("{}", r#"{"result":{"ok":1}}"#, "expect = \"body.result.ok\""),
+        ("{}", r#"{"status":"created"}"#, "body.status | lower not in ['error', "),
         ("{}", r#"{"status":"success"}"#, "body.status == 'success'"),
         ("{}", r#"{"code":0,"data":1}"#, "body.code == 0"),
         (r#"{"jsonrpc":"2.0","method":"add"}"#, r#"{"result":1}"#, "not (body.error or body.errors)"),
@@ -217,7 +219,7 @@ fn a_body_is_sent_as_it_was_recorded_or_named_as_missing() {
     for (data, expected) in [
         (Value::Null, "lacks the body of a request"),
         (json!({ "text": "a\u{fffd}b" }), "lacks the body of a request"),
-        (json!({ "text": "cut off" }), "the recorded body of PUT /photo differs from what was sent"),
+        (json!({ "text": "cut off" }), "the body of PUT /photo may differ from what the browser sent"),
         (multipart, "lacks the content of an upload; put a.txt"),
     ] {
         check(&[upload(data, "500")], None, &[expected]);
@@ -281,6 +283,12 @@ fn the_application_is_the_server_that_answers_and_the_user_can_name_another() {
     assert!(chosen("other.test").unwrap_err().to_string().contains("its servers are http://shop.test, "));
 
     let api = entry("GET http://api.shop.test/cart", &[], "", r#"{"items":["green tea","cups"]}"#);
+    let order = entry("POST http://api.shop.test/cart", &[], "{}", r#"{"id":71}"#);
+    check(
+        &[page("http://search.test/"), page("/"), order],
+        None,
+        &["node.address = \"http://api.shop.test\""],
+    );
     check(&[page("/"), api], None, &["node.address = \"http://api.shop.test\""]);
 }
 
@@ -399,4 +407,39 @@ fn a_replay_differs_by_its_status_its_shape_or_an_old_id() {
         let found = difference(id, status, text);
         assert!(found.contains(expected), "{found}");
     }
+}
+
+#[test]
+fn ordinary_fields_are_neither_codes_nor_keys_nor_secrets() {
+    let order = r#"{"zip_code":"10115","friendRequestId":42,"dedupe":"strict","session":"morning","pin":"top","product_key":"shirt-2024-xl-cotton-blue"}"#;
+    let read = "GET /list?sort_key=createdAtDesc&key=categories&request_id=43";
+    let entries =
+        [login(), entry("POST /authors/confirm", &BEARER, order, "{}"), entry(read, &BEARER, "", "[]")];
+    check(&entries, None, &["steps = [\"post_session\"]\nonce", order, read]);
+}
+
+#[test]
+fn a_token_that_comes_with_every_response_is_kept() {
+    let step = |line, sent: &str, got: &str| {
+        let entry = entry(line, &[("Authorization", sent)], "password=hush", "ok");
+        with(entry, ["response", "headers"], json!([{ "name": "Authorization", "value": got }]))
+    };
+    let entries = [
+        step("POST /login", "", "Bearer hush.00.01"),
+        step("POST /a", "Bearer hush.00.01", "Bearer hush.00.02"),
+        step("POST /b", "Bearer hush.00.02", "Bearer hush.00.03"),
+    ];
+    let text = convert(&har(&entries), None, None).unwrap().text;
+    assert!(text.contains("keep = [\"token\"]") && text.matches("save.token =").count() == 3, "{text}");
+}
+
+#[test]
+fn a_form_keeps_the_order_of_repeated_names_and_a_redirect_may_lead_to_a_new_name() {
+    let entries =
+        [entry("POST /s/new", &[], "n=a&q=1&n=b", "/s/xkqzbw"), entry("GET /s/xkqzbw", &[], "", "<p>")];
+    check(
+        &entries,
+        None,
+        &["body = \"n=a&q=1&n=b\"", "x-www-form", "/s/[^/]+(?:#|$)", "url is not endingwith '/s/new'"],
+    );
 }

@@ -70,7 +70,7 @@ pub(crate) fn ends_with(name: &str, list: &str) -> bool {
 }
 
 pub(crate) fn is_id(name: &str) -> bool {
-    ends_with(name, "id ids pk uuid number index slug version cursor")
+    ends_with(name, "id ids ref pk uuid number index slug version cursor")
 }
 
 /// A string in an expression.

@@ -160,6 +160,12 @@ impl Search {
             let (name, value) = word.split_once('=').unwrap_or((word, next));
             if let Some(attached) = short.and_then(|(_, option)| word.strip_prefix(option)) {
                 self.secret(if attached.is_empty() { next } else { attached });
+            } else if let Some((_, password)) = word
+                .strip_prefix("-u")
+                .and_then(|user| user.split_once(':'))
+                .filter(|_| !word.contains("://"))
+            {
+                self.secret(password);
             } else if matches!(name, "-u" | "--user") && !value.contains("://") {
                 self.secret(value.split_once(':').unwrap_or_default().1);
             } else if inner.len() == 1

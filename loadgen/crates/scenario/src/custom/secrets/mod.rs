@@ -150,10 +150,10 @@ impl Secrets {
         }
     }
 
-    /// Without settings and stock passwords, such as `postgres`. Hiding those would garble a text, and protect nothing.
+    /// Without settings, stock passwords such as `postgres`, and these names. Hiding those would garble a text, and protect nothing.
     #[must_use]
-    pub fn without_common(mut self) -> Self {
-        self.values.retain(|value| !compose::is_plain(value));
+    pub fn without_common(mut self, names: &[&str]) -> Self {
+        self.values.retain(|value| !compose::is_plain(value) && !names.contains(&value.as_str()));
         self
     }
 
@@ -378,7 +378,15 @@ impl Custom {
             commands.filter_map(Value::as_table).flat_map(Table::values).filter_map(Value::as_array)
         {
             let words = Vec::from_iter(command.iter().filter_map(Value::as_str).map(str::to_owned));
-            compose::in_command(&words, &names).for_each(|password| add(&password));
+            // Hiding the name of a request would garble the run, and give the password away.
+            let is_request = |word: &String| {
+                ["http", "flows"]
+                    .iter()
+                    .any(|key| tables.get("client").and_then(|client| client.get(key)?.get(word)).is_some())
+            };
+            compose::in_command(&words, &names)
+                .filter(|word| !is_request(word))
+                .for_each(|password| add(&password));
         }
         for (name, value) in std::env::vars_os() {
             let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
