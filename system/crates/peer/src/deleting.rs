@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use veil_client::Credential;
-use veil_types::{ImageId, UserName};
+use veil_types::ImageId;
 use veil_user::{LoggedIn, UserError};
 
-use crate::{Library, library::trash::Trash};
+use crate::Library;
 
 /// Deletes images from this device. The user's own are withdrawn first, so that nobody waits for them in vain. Returns how
 /// many were withdrawn.
@@ -22,11 +22,6 @@ pub async fn delete_images(me: &LoggedIn, images: &[ImageId]) -> Result<usize, U
     me.forget_content_keys(&others)?;
     library.delete(images)?;
     Ok(own.len())
-}
-
-/// Erases what this device still holds of an owner's deleted images, and returns how many those were.
-pub fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<usize, UserError> {
-    Ok(Trash::of(&Library::of(&me.home, &me.user)?).erase(|_, file| file.owner == *owner)?)
 }
 
 /// [Closes](LoggedIn::close_account) the user's account, and deletes the library. Returns how many images were withdrawn.

@@ -28,7 +28,8 @@ mod receiving;
 mod reconcile;
 mod reserve;
 mod running;
-pub(crate) mod sending;
+pub(crate) mod second_copies;
+mod sending;
 mod session;
 mod sharing;
 mod signals;
@@ -61,9 +62,9 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
-    deleting::erase_deleted,
     reconcile::Returning,
     running::{Options, run_with},
+    second_copies::{Erased, UndeleteError, erase_deleted, kept_for_others, undelete},
     session::Route,
     sharing::undelivered,
 };

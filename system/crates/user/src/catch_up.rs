@@ -195,7 +195,9 @@ impl LoggedIn {
                 }
                 // The journal keeps the time of the decision, which an undeletion may have followed.
                 refusal_of(self.client.withdraw(withdraw).timeout(self.timeout).await)?;
-                report.add_photo("deleted again", &details.title);
+                if !intent.undeleted.contains_key(&details.image) {
+                    report.add_photo("deleted again", &details.title);
+                }
             }
         }
         for undelete in intent.undeleted.values() {

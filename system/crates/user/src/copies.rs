@@ -11,6 +11,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use veil_client::ClientError;
+use veil_directory::extension::second_copies::InBackup;
 use veil_env::{FileError, files::secret, system_clock};
 use veil_types::{ImageId, UserName};
 use veil_wire::client::{MAX_OFFERS, inventory::Summary, rendezvous::CopyState};
@@ -59,6 +60,9 @@ pub struct Copies {
     pub keepers: BTreeMap<UserName, Sighting>,
     /// The user's other devices that are not locked out, by id.
     pub devices: BTreeMap<String, Sighting>,
+    /// Whether the copies would still open after the loss of the cluster. `None` if the cluster is too old to tell.
+    #[serde(default)]
+    pub in_backup: Option<bool>,
 }
 
 impl Copies {
@@ -81,7 +85,12 @@ impl LoggedIn {
         let before = self.known_copies();
         let inventories = self.inventories().await?;
         let keepers = self.at_keepers(&before, &inventories).await?;
-        let copies = Copies { keepers, devices: self.at_devices(&before, &inventories).await? };
+        let in_backup =
+            match self.client.query(InBackup { user: self.user.clone() }).timeout(self.timeout).await {
+                Err(error) if error.needs_upgrade() => None,
+                in_backup => Some(in_backup?),
+            };
+        let copies = Copies { keepers, devices: self.at_devices(&before, &inventories).await?, in_backup };
         if copies != before
             && let Err(error) = self.store_copies(&copies)
         {

@@ -57,6 +57,8 @@ pub(crate) enum Noted {
     Sealed(ImageId, Vec<Grantee>),
     /// A revocation that found nothing to revoke after a restore.
     Ineffective(Box<Change>),
+    /// The image that was just withdrawn had this title.
+    LastTitle(ImageId, String),
 }
 
 /// How far a device has dealt with restores.
@@ -187,6 +189,24 @@ impl Journal {
     pub(crate) fn changes(&self) -> Result<Vec<Entry>, FileError> {
         let bytes = [read(&self.folder.join("changes.old"))?, read(&self.folder.join("changes"))?].concat();
         Ok(bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
+    }
+
+    /// The titles that images had when this device deleted them, unless it has undeleted them since.
+    pub(crate) fn last_titles(&self) -> Result<BTreeMap<ImageId, String>, FileError> {
+        let mut titles = BTreeMap::new();
+        for Entry { change, .. } in self.changes()? {
+            match change {
+                Noted::LastTitle(image, title) => titles.insert(image, title),
+                Noted::Extension(ExtensionCommand::Undelete(undelete)) => {
+                    titles.remove(&undelete.receipt.image)
+                }
+                Noted::Base(change) if let Change::Withdraw(Withdraw { image, .. }) = *change => {
+                    titles.remove(&image)
+                }
+                _ => None,
+            };
+        }
+        Ok(titles)
     }
 
     /// A missing or damaged state only makes the device check again.

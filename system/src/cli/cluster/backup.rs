@@ -12,9 +12,11 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use veil_client::Client;
+use veil_directory::extension::second_copies::{BackedUp, RecordBackup};
 use veil_env::{
     files::{Readers, text::read_toml},
     network::{Tcp, address::AddressList},
+    os_error::with_causes,
 };
 use veil_user::dump_directory;
 
@@ -101,7 +103,7 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     let members: Vec<_> = roles.into_iter().filter(|role| role.voter).map(|role| role.member).collect();
     configs.retain(|id, _| members.iter().any(|member| member.id == *id));
     let mut archive = Archive { authority, keys, members, configs, dump: Vec::new() };
-    let (users, images, consistent) = dump(&client, &mut archive, timeout).await?;
+    let (users, images, consistent, state) = dump(&client, &mut archive, timeout).await?;
 
     let mut bytes = Vec::new();
     archive.write(&mut bytes)?;
@@ -113,6 +115,20 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
         json!({ "file": in_json(output.path()), "users": users, "images": images, "consistent": consistent });
     let stream = output.beside();
     output.finish()?;
+    match client.execute(RecordBackup(state)).timeout(timeout).await {
+        Err(error) if !error.needs_upgrade() => {
+            complain(format_args!(
+                "the backup is complete, but users are not told of it: {}",
+                with_causes(&error)
+            ));
+        }
+        _ => {}
+    }
+    if users == 0 {
+        complain(
+            "warning: nobody has registered yet. Back up again after that: an account that a backup lacks loses all its photos, even those that keepers hold",
+        );
+    }
     if !consistent {
         complain(
             "the directory was changed while it was read: the backup can be restored, but is not a point-in-time copy",
@@ -121,20 +137,25 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     Ok(Form::json_if(json).say_done(stream, text, &report)?)
 }
 
-/// Reads the directory until its records fit together. Returns the numbers of users and images, and whether nothing has
-/// changed meanwhile.
+/// Reads the directory until its records fit together. Returns the numbers of users and images, whether nothing has
+/// changed meanwhile, and which accounts and keys it has.
 async fn dump(
     client: &Client,
     archive: &mut Archive,
     timeout: Duration,
-) -> anyhow::Result<(usize, usize, bool)> {
+) -> anyhow::Result<(usize, usize, bool, BackedUp)> {
     let mut attempt = 1;
     loop {
         archive.dump.clear();
+        let began_ms = veil_env::system_clock()();
         let dumped = dump_directory(client, &mut archive.dump, timeout).await?;
         let mut directory = archive.directory()?;
         directory.base.fit_limits();
-        let found = (directory.base.users.len(), directory.base.images.len(), dumped.consistent);
+        let newest_ms = directory.base.users.iter().map(|user| user.registered_ms).max().unwrap_or(0);
+        // It may lack somebody who registered while it was read.
+        let registered_ms = if dumped.consistent { newest_ms } else { newest_ms.min(began_ms) };
+        let state = BackedUp { registered_ms, wrapping_key: directory.base.settings.wrapping_key };
+        let found = (directory.base.users.len(), directory.base.images.len(), dumped.consistent, state);
         match directory.into_portions() {
             Ok(_) => return Ok(found),
             Err(_) if !dumped.consistent && attempt < ATTEMPTS => attempt += 1,

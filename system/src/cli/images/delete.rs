@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use veil_env::moment;
 use veil_peer::delete_images;
-use veil_types::{one_line, text::best_matches};
+use veil_types::{ImageId, one_line, text::best_matches};
 use veil_user::{KeptCopy, LoggedIn, Revocation, split_title};
 
 use super::{album::photos, queue::or_queue};
@@ -37,6 +37,7 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     }
     images.sort();
     images.dedup();
+    warn_of_second_copies(&me, |image| images.binary_search(&image).is_ok());
     let withdrawn =
         or_queue(delete_images(&me, &images).await, &me, &who.cluster, Revocation::Withdraw(images.clone()))?;
     if withdrawn > 0 {
@@ -46,6 +47,16 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
         format_args!("no longer in your library: {}; withdrawn: {withdrawn}", photos(images.len())),
         json!({ "images": images, "withdrawn": withdrawn }),
     )
+}
+
+/// Warns a keeper who is about to delete these images.
+pub(crate) fn warn_of_second_copies(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) {
+    for (owner, count) in veil_peer::kept_for_others(me, is_chosen) {
+        complain(format_args!(
+            "warning: this destroys the copies that you keep of {} of {owner}, who may have no others",
+            photos(count)
+        ));
+    }
 }
 
 /// Says what a deletion leaves with the user's keepers, if there are any.
@@ -62,7 +73,8 @@ pub(super) async fn tell_what_stays(me: &LoggedIn) {
 /// Get deleted images back from your keepers, or list them.
 ///
 /// A keeper holds a deleted image for 30 days, unless it needs the room. Their peer has to be online. The image comes back
-/// without viewers, and your peer or `veil restore` fetches its file.
+/// without viewers, in its last album or in none. The command waits until a peer offers the file, which your peer or
+/// `veil restore` then fetches.
 #[derive(Debug, Args)]
 pub(crate) struct UndeleteArgs {
     /// The ids or titles of the images, or the names of albums. Without any, the images are listed.
@@ -90,12 +102,13 @@ pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteA
     anyhow::ensure!(!chosen.is_empty(), "no deleted image of yours is on offer. {NOT_KEPT}");
     chosen.sort_by_key(|copy| copy.undelete.receipt.image);
     chosen.dedup_by_key(|copy| copy.undelete.receipt.image);
-    for copy in &chosen {
-        me.undelete(copy).await?;
-    }
-    if let Some(KeptCopy { keeper, .. }) = chosen.iter().find(|copy| !copy.is_keeper) {
+    veil_peer::undelete(&me, &chosen).await?;
+    let has_left =
+        |copy: &&&KeptCopy| !copy.has_last_title && split_title(&copy.undelete.receipt.title).0.is_some();
+    if let count @ 1.. = chosen.iter().filter(has_left).count() {
         complain(format_args!(
-            "{keeper} is no longer your keeper, and sends nothing until `veil keepers add {keeper}`"
+            "{} in no album now, because this device does not know where they were when they were deleted; `veil album add` moves them",
+            photos(count)
         ));
     }
     let images = Vec::from_iter(chosen.iter().map(|copy| copy.undelete.receipt.image));

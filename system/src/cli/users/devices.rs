@@ -95,6 +95,7 @@ pub(crate) async fn delete_account(args: DeleteAccountArgs) -> anyhow::Result<()
         Some(key) if !password.is_given() => Credential::Key(key),
         _ => Credential::Password(password.read()?),
     };
+    crate::cli::images::delete::warn_of_second_copies(&me, |_| true);
     let withdrawn = veil_peer::delete_account(&me, &credential).await?;
     who.cluster.done(
         format_args!("the account of {name} is deleted; images withdrawn: {withdrawn}"),

@@ -2,12 +2,14 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use veil_env::moment;
+use veil_env::{moment, os_error::with_causes};
+use veil_peer::Erased;
 use veil_types::UserName;
-use veil_user::Revocation;
+use veil_user::{Revocation, copies::Copies};
 
 use crate::cli::{
     args::{UserOrGroup, session::UserArgs},
+    complain,
     images::queue::or_queue,
     say, say_json,
 };
@@ -32,7 +34,7 @@ enum KeepersCommand {
     Remove(OneKeeper),
     /// Show how many of your images each keeper has verified.
     Status(ListArgs),
-    /// As a keeper, erase the images that an owner has deleted, instead of holding them for 30 days.
+    /// As a keeper, erase the images that an owner has deleted, instead of holding them for 30 days, and say what remains.
     Erase {
         /// The user whose images you keep.
         owner: UserName,
@@ -62,13 +64,7 @@ pub(crate) async fn run(args: KeepersArgs) -> anyhow::Result<()> {
             return print(&who, &who.logged_in().await?.keepers().await?);
         }
         KeepersCommand::Status(ListArgs { who }) => return status(&who).await,
-        KeepersCommand::Erase { owner, who } => {
-            let erased = veil_peer::erase_deleted(&who.session().await?, &owner)?;
-            return who.cluster.done(
-                format_args!("deleted images of {owner} erased: {erased}"),
-                json!({ "erased": erased }),
-            );
-        }
+        KeepersCommand::Erase { owner, who } => return erase(&owner, &who).await,
         KeepersCommand::Add(one) => (one, true),
         KeepersCommand::Remove(one) => (one, false),
     };
@@ -77,10 +73,33 @@ pub(crate) async fn run(args: KeepersArgs) -> anyhow::Result<()> {
     print(&who, &or_queue(me.set_keeper(&keeper, keeps).await, &me, &who.cluster, later)?)
 }
 
+async fn erase(owner: &UserName, who: &UserArgs) -> anyhow::Result<()> {
+    let Erased { count, listed, in_doubt, unanswered } =
+        veil_peer::erase_deleted(&who.session().await?, owner).await?;
+    if !in_doubt.is_empty() {
+        let why = match unanswered {
+            Some(error) => format!("the cluster was not asked whether they are deleted ({}). Repeat the command later", with_causes(&error)),
+            None => "the cluster lacks them, but a restore may have lost them, and these may be the last copies. `veil delete ID` \
+                     erases one, and --json lists them".to_owned(),
+        };
+        complain(format_args!("warning: images of {owner} that remain here: {}; {why}", in_doubt.len()));
+    }
+    let stay = if listed.is_empty() {
+        String::new()
+    } else {
+        format!("images of {owner} that are not deleted, and stay: {}\n", listed.len())
+    };
+    who.cluster.done(
+        format_args!("{stay}deleted images of {owner} erased: {count}"),
+        json!({ "erased": count, "not_deleted": listed, "in_doubt": in_doubt }),
+    )
+}
+
 async fn status(who: &UserArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     let (own, mut lines, mut rows) = (me.own_images().await?, Vec::new(), Vec::new());
-    for (keeper, seen) in me.look_for_copies().await?.keepers {
+    let Copies { keepers, in_backup, .. } = me.look_for_copies().await?;
+    for (keeper, seen) in keepers {
         let lacks =
             Vec::from_iter(own.iter().map(|line| line.image).filter(|image| !seen.images.contains(image)));
         let (held, how) =
@@ -90,7 +109,11 @@ async fn status(who: &UserArgs) -> anyhow::Result<()> {
             own.len(),
             moment(seen.at_ms)
         ));
-        rows.push(json!({ "keeper": keeper, "held": held, "lacks": lacks, "verified": seen.is_verified(), "seen_ms": seen.at_ms }));
+        rows.push(json!({ "keeper": keeper, "held": held, "lacks": lacks, "verified": seen.is_verified(), "seen_ms": seen.at_ms, "in_backup": in_backup }));
+    }
+    if in_backup == Some(false) && !lines.is_empty() {
+        lines.push("these copies are not recoverable if the cluster is lost too: it knows of no backup with your account and \
+                    its present keys. Ask its operator to run `veil cluster backup`".to_owned());
     }
     let text = if lines.is_empty() {
         "this device has seen no keeper of yours online".to_owned()

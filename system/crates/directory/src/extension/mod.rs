@@ -13,6 +13,7 @@ pub mod lock_out;
 pub mod receipt;
 pub mod recovery;
 pub mod rollback;
+pub mod second_copies;
 
 use serde::{Deserialize, Serialize};
 use veil_types::{RequestId, codec};
@@ -186,6 +187,8 @@ commands! {
     recovery::Undelete since 4,
     rollback::RecordRollback since 4,
     rollback::RevokeViews since 4,
+    second_copies::StopKeeping since 5,
+    second_copies::RecordBackup since 5,
 }
 
 questions! {
@@ -201,4 +204,6 @@ questions! {
     access::Duplicates since 3,
     recovery::RecoveryRecords since 4,
     rollback::NextCheckpoint since 4,
+    second_copies::KeptOwners since 5,
+    second_copies::InBackup since 5,
 }

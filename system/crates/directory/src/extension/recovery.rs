@@ -84,7 +84,7 @@ pub struct Undelete {
     pub owner: UserName,
     /// Proves whose image it is. A receipt does not, and may come from a stolen device.
     pub record: RecoveryRecord,
-    /// The content of the record. The leader replaces it by what it finds there.
+    /// The content of the record. The leader replaces it by what it finds there, but for the title.
     pub receipt: Receipt,
     /// That time, if this repeats a decision that a restore has lost. Milliseconds since the Unix epoch.
     pub since_ms: Option<u64>,

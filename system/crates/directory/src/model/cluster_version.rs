@@ -8,7 +8,8 @@ use veil_types::VersionRange;
 /// 2. [`RaiseClusterVersion`](crate::RaiseClusterVersion), and the section that holds the version.
 /// 3. The first commands and questions of `extension`, and their sections.
 /// 4. Recovery records, undeleting, and the detection of rollbacks.
-pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 4 };
+/// 5. Keepers that leave, and the record of the last backup.
+pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 5 };
 
 /// The cluster has a version that this program does not support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

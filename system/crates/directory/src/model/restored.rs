@@ -1,6 +1,7 @@
 //! Restores from backups.
 
 use serde::{Deserialize, Serialize};
+use veil_crypto::identity::KeyNumber;
 
 use crate::REQUEST_WINDOW_MS;
 
@@ -20,4 +21,13 @@ impl Restored {
         let earliest = self.taken_ms.saturating_sub(REQUEST_WINDOW_MS);
         (earliest..=self.at_ms.saturating_add(REQUEST_WINDOW_MS)).contains(&at_ms)
     }
+}
+
+/// The state of the directory that a backup has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackedUp {
+    /// It has all accounts that were registered until this time, milliseconds since the Unix epoch.
+    pub registered_ms: u64,
+    /// The key-encryption key in use.
+    pub wrapping_key: KeyNumber,
 }

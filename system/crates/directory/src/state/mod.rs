@@ -48,7 +48,7 @@ use crate::{
         album::AlbumId,
         device::{DeviceId, DeviceRecord},
         ended_grant::{EndedGrant, Grantee},
-        restored::Restored,
+        restored::{BackedUp, Restored},
     },
 };
 
@@ -94,6 +94,8 @@ pub struct Directory {
     pub(crate) restores: OrdSet<Restored>,
     /// The times between two commands, each as the loss that it would be if a device had seen a command within it.
     pub(crate) gaps: OrdSet<Restored>,
+    /// The last backup. It is in no dump, so a restored directory knows of none.
+    pub(crate) backed_up: Option<BackedUp>,
     /// The ids of albums, by owner and name.
     pub(crate) albums: OrdMap<(UserName, String), AlbumId>,
     pub(crate) ended_grants: OrdMap<(ImageId, Grantee), EndedGrant>,
@@ -136,6 +138,7 @@ impl Default for Directory {
             keeper_groups: OrdSet::new(),
             restores: OrdSet::new(),
             gaps: OrdSet::new(),
+            backed_up: None,
             albums: OrdMap::new(),
             ended_grants: OrdMap::new(),
             first_names: OrdMap::new(),

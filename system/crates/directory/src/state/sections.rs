@@ -22,7 +22,7 @@ use crate::{
         album::AlbumId,
         device::{DeviceId, DeviceRecord},
         ended_grant::{EndedGrant, Grantee},
-        restored::Restored,
+        restored::{BackedUp, Restored},
     },
 };
 
@@ -167,6 +167,7 @@ sections! {
     28 "recovery keys": (UserName, PublicKey), |from| &from.recovery_keys,
         |into, (user, key)| into.recovery_keys.insert(user, key);
     29 "gaps": Restored, |from| &from.gaps, |into, gap| into.gaps.insert(gap);
+    30 "last backup": BackedUp, |from| from.backed_up.iter(), |into, last| into.backed_up = Some(last);
 }
 
 /// Whether a planted bug leaves this section out.

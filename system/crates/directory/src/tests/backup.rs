@@ -7,6 +7,7 @@ use super::{
     sections::{everything, exported},
     *,
 };
+use crate::extension::second_copies::{BackedUp, InBackup, KeptOwners, RecordBackup, StopKeeping};
 use crate::extension::{
     dump::{ExtensionRecord, RestoreExtensions, Restored},
     receipt::{Receipts, Reregister},
@@ -14,9 +15,9 @@ use crate::extension::{
     rollback::{Checkpoint, NextCheckpoint, RecordRollback},
 };
 
-/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, and the deduplication cache. Any
+/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, the last backup, and the deduplication cache. Any
 /// other section must survive, and `everything` must have an example of each, so new state fails here until it is dumped.
-const TRANSIENT: [u8; 5] = [4, 5, 13, 27, 29];
+const TRANSIENT: [u8; 6] = [4, 5, 13, 27, 29, 30];
 
 fn extensions(directory: &Directory) -> Vec<ExtensionRecord> {
     let mut records = Vec::new();
@@ -180,4 +181,38 @@ fn a_long_gap_outlasts_many_short_ones() {
     let long = Restored { taken_ms: NOW, at_ms: NOW + 3_600_000 };
     (0..2_000).for_each(|second| directory.advance_clock(long.at_ms + 1_000 * second));
     assert!(directory.gaps.contains(&long) && directory.gaps.len() == 1_024);
+}
+
+#[test]
+fn a_keeper_takes_only_himself_out_of_the_lists_of_owners() {
+    let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
+    fixture.directory.cluster_version = 5;
+    fixture.does(SetKeepers { user: name("anna"), keepers: vec![name("ben"), name("carl")] }.into()).unwrap();
+    assert_eq!(ask(&fixture, 1, NOW, KeptOwners { keeper: name("ben") }), [name("anna")]);
+    let stop = StopKeeping { keeper: name("ben"), owners: vec![name("anna"), name("carl"), name("nobody")] };
+    assert!(fixture.extends(Actor::Session(session(&name("carl"))), stop.clone()).is_err());
+    fixture.extends(Actor::Session(session(&name("ben"))), stop).unwrap();
+    assert_eq!(fixture.directory.keepers(&name("anna")), [name("carl")]);
+    fixture.assert_sound();
+}
+
+#[test]
+fn an_account_is_in_a_backup_that_is_no_older_than_it_and_has_the_key_in_use() {
+    let mut fixture = Fixture::of(&["anna"]);
+    fixture.directory.cluster_version = 5;
+    fixture.directory.wrapping_key = 2;
+    let registered_ms = fixture.directory.users[&name("anna")].registered_ms;
+    let is_in_backup = |fixture: &Fixture| ask(fixture, 1, NOW, InBackup { user: name("anna") });
+    assert!(!is_in_backup(&fixture));
+    for (registered_ms, wrapping_key, expected) in
+        [(registered_ms - 1, 2, false), (registered_ms, 1, false), (registered_ms, 2, true)]
+    {
+        let record = RecordBackup(BackedUp { registered_ms, wrapping_key });
+        assert_eq!(
+            fixture.extends(Actor::Session(session(&name("anna"))), record.clone()),
+            Err(Refusal::OperatorsOnly)
+        );
+        fixture.extends(Actor::Operator, record).unwrap();
+        assert_eq!(is_in_backup(&fixture), expected);
+    }
 }

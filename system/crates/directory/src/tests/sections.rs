@@ -9,6 +9,7 @@ use super::{
     *,
 };
 use crate::extension::dump::{ExtensionRecord, RestoreExtensions, Restored};
+use crate::extension::second_copies::{BackedUp, RecordBackup};
 
 /// Collects the records of each section.
 #[derive(Default)]
@@ -56,6 +57,7 @@ const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29],
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29, 30],
 ];
 
 fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
@@ -91,6 +93,11 @@ fn everything_at(version: u16) -> Directory {
         devices::add_examples(&mut fixture);
         let records = vec![ExtensionRecord::Restored(Restored { at_ms: NOW, taken_ms: NOW - 1 })];
         fixture.extends(Actor::Operator, RestoreExtensions { records }).unwrap();
+    }
+    if version >= 5 {
+        fixture
+            .extends(Actor::Operator, RecordBackup(BackedUp { registered_ms: NOW, wrapping_key: 1 }))
+            .unwrap();
     }
     fixture.directory.clock_ms = NOW - 5_000;
     fixture.directory.advance_clock(NOW);

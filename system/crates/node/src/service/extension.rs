@@ -46,10 +46,12 @@ impl ClientService {
             ExtensionCommand::Undelete(undelete) => {
                 let unknown = ServiceError::Declined(Refusal::UnknownImage { image: undelete.receipt.image });
                 let keys = self.keys.get();
-                undelete.receipt = undelete
+                let recorded = undelete
                     .record
                     .open(&self.consensus.directory(), &keys, &undelete.owner)
                     .ok_or(unknown)?;
+                // The record may be from before a move to another album.
+                undelete.receipt.title = std::mem::replace(&mut undelete.receipt, recorded).title;
                 self.rewrap_receipt(&mut undelete.receipt)?;
             }
             ExtensionCommand::RecordRollback(rollback) => {

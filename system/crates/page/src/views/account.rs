@@ -57,6 +57,9 @@ async fn view(me: LoggedIn) -> Result<Markup, Problem> {
         div.panel {
             h2 { (text("account.delete")) }
             p { (text("account.delete_about")) }
+            @for (whom, count) in veil_peer::kept_for_others(&me, |_| true) {
+                p { b { (filled("account.delete_kept", &[("photos", &crate::words::photos(count)), ("whom", &whom)])) } }
+            }
             form data-to="delete-account" data-sure=(text("account.delete_sure")) {
                 input name="name" required autocomplete="off" spellcheck="false" aria-label=(text("account.confirm")) placeholder=(text("account.confirm"));
                 button.danger { (text("account.delete")) }

@@ -71,6 +71,7 @@ impl<'a> SecondCopies<'a> {
             a.copies href="people#keepers" {
                 (filled(key, &[("whom", &whom), ("count", &count), ("all", &self.photos)]))
                 @if !are_verified { " · " (text("copies.unverified")) }
+                @if count > 0 && self.copies.in_backup == Some(false) { " · " (text("copies.no_backup")) }
                 @if is_unchecked { " · " (text("copies.unchecked")) }
                 @if let Some(at_ms) = oldest_ms.filter(|at_ms| system_clock()().abs_diff(*at_ms) > STALE_MS) {
                     " · " (text("copies.last_seen")) " " (time(at_ms))

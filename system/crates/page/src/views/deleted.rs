@@ -9,7 +9,8 @@ use axum::{Json, extract::State, response::Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use veil_types::{ImageId, one_line};
+use veil_peer::UndeleteError;
+use veil_types::{ImageId, UserName, one_line};
 use veil_user::{KeptCopy, LoggedIn, split_title};
 
 use super::{
@@ -101,9 +102,12 @@ pub async fn undelete(
         if kept.is_empty() {
             return Err(Problem::bad(text("deleted.none")));
         }
-        for copy in &kept {
-            me.undelete(copy).await?;
-        }
+        let said = |key, whom: &UserName| Problem::bad(filled(key, &[("whom", whom)]));
+        veil_peer::undelete(&me, &Vec::from_iter(&kept)).await.map_err(|error| match error {
+            UndeleteError::FormerKeeper(keeper) => said("deleted.with_former", &keeper),
+            UndeleteError::Unconfirmed { keeper, .. } => said("deleted.unconfirmed", &keeper),
+            UndeleteError::User(error) => error.into(),
+        })?;
         Ok(filled("deleted.restored", &[("photos", &photos(kept.len()))]))
     })
     .await

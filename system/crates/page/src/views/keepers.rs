@@ -54,6 +54,7 @@ pub async fn of_user(
                 }
                 @for (user, seen) in members { (row(user.as_str(), &state(Some(seen), present.has(user), &own), None)) }
             }
+            @if copies.in_backup == Some(false) && !copies.keepers.is_empty() { p { (text("keepers.no_backup")) } }
             (super::undelivered::notes(&stuck))
             (by_name("keeper", text("keepers.whom"), text("keepers.add")))
             datalist #others { @for user in others.iter().take(CHECKED) { option value=(user) {} } }

@@ -32,7 +32,15 @@ impl Library {
         Ok(self.all_files()?.into_iter().collect())
     }
 
-    fn all_files(&self) -> Result<Vec<(ImageId, PathBuf)>, FileError> {
+    /// The files that were set aside as damaged, as far as their names tell the image.
+    pub(crate) fn damaged_files(&self) -> Vec<(ImageId, PathBuf)> {
+        let paths = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        paths
+            .filter_map(|path| Some((image_in(path.file_name()?.to_str()?.strip_suffix(".damaged")?)?, path)))
+            .collect()
+    }
+
+    pub(crate) fn all_files(&self) -> Result<Vec<(ImageId, PathBuf)>, FileError> {
         let mut files = Vec::new();
         if !self.exists() {
             return Ok(files);

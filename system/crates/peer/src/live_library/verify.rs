@@ -8,7 +8,7 @@ use veil_env::os_error::with_causes;
 use veil_types::ImageId;
 use veil_user::{BlankCopy, CopyError, Reading};
 
-use super::{LOCKED, LiveLibrary};
+use super::{LOCKED, LiveLibrary, off_thread};
 use crate::{
     library::{Item, verify::set_aside},
     transfer::{HashCache, Holding, HoldingError},
@@ -44,6 +44,31 @@ impl LiveLibrary {
         let copies = self.0.copies(image);
         let best = copies.iter().map(|item| self.condition(item)).max();
         (best.unwrap_or(Condition::Gone), copies.iter().map(Item::bytes).sum())
+    }
+
+    /// Takes an image out of the trash, because the directory lists it again. Returns whether it is in the library now.
+    ///
+    /// The file is verified before it is offered, since its owner takes an offer for the promise that it comes back.
+    pub async fn untrash(&self, image: ImageId) -> bool {
+        if !self.trash().files.contains_key(&image) {
+            return false;
+        }
+        let (this, looking) = (self.clone(), self.0.looking.clone().lock_owned().await);
+        let taken = off_thread(move || {
+            let _looking = looking;
+            let path = this.trash().take_out(image).ok()??;
+            match this.library().read_item(&path) {
+                Ok(Some(item)) => Some((path, this.condition(&item))),
+                Ok(None) | Err(CopyError::Seal(_)) => {
+                    set_aside(&path, &"it holds no sealed image").ok().and(None)
+                }
+                Err(_) => None,
+            }
+        });
+        let Ok(Some((path, condition))) = taken.await else { return false };
+        condition != Condition::Gone
+            && self.add(path, condition == Condition::Intact).await.is_ok()
+            && self.find(image).is_some()
     }
 
     fn condition(&self, item: &Item) -> Condition {

@@ -203,7 +203,7 @@ impl Arrivals {
         loop {
             let is_strangers = self.is_stranger(&subject.owner);
             let [for_strangers, place] = self.place(is_strangers).await;
-            if self.live_library.find(image).is_some() || Box::pin(self.untrash(image)).await {
+            if self.live_library.find(image).is_some() || Box::pin(self.live_library.untrash(image)).await {
                 return None;
             }
             self.live_library.clear_name(&path);
@@ -305,12 +305,6 @@ impl Arrivals {
             self.awaited.pause(image, pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
         }
-    }
-
-    /// Takes an image out of the trash, because the directory lists it again. Returns whether it is in the library now.
-    async fn untrash(&self, image: ImageId) -> bool {
-        let Ok(Some(path)) = self.live_library.trash().take_out(image) else { return false };
-        self.live_library.add(path, false).await.is_ok() && self.live_library.find(image).is_some()
     }
 
     /// The quota in bytes, if an image is known to exceed it. Its owner is told.

@@ -57,6 +57,8 @@ struct Sent {
     doubtful: BTreeSet<ImageId>,
     /// Those to send again, now that it agrees.
     due: BTreeSet<ImageId>,
+    /// How many images the directory listed at the last reply.
+    listed: Option<u32>,
 }
 
 impl Sent {
@@ -253,7 +255,9 @@ impl Reporter<'_> {
                 is_complete: was_whole || changed.is_empty(),
             };
             let updated = me.client.update_inventory(update).timeout(me.timeout).await?;
-            let agrees = surveyed.is_none_or(|count| count == updated.listed as usize);
+            // No survey lists the images of an owner for whom this peer no longer keeps.
+            let before = sent.listed.replace(updated.listed).map(|count| count as usize);
+            let agrees = surveyed.or(before).is_none_or(|count| count == updated.listed as usize);
             sent.note_reply(&page, agrees);
             if !agrees {
                 self.suspicion.raise();

@@ -162,7 +162,12 @@ impl Observer<'_> {
     async fn follow_kept(&self) -> Result<Infallible, ClientError> {
         let mut tails = BTreeMap::<UserName, Tail>::new();
         loop {
-            for owner in self.surveyor.kept_owners().await? {
+            let owners = self.surveyor.kept_owners().await?;
+            // The survey tells a former owner that the copies here no longer count.
+            if tails.extract_if(.., |owner, _| !owners.contains(owner)).count() > 0 {
+                self.suspicion.raise();
+            }
+            for owner in owners {
                 let tail = tails.entry(owner.clone()).or_default();
                 let mut lines = self.surveyor.kept(&owner, tail.after).await?;
                 let listed: BTreeSet<_> = lines.iter().map(|line| line.image).collect();
@@ -203,7 +208,12 @@ impl Observer<'_> {
         offered: &mut BTreeSet<ImageId>,
         told: &mut Vec<String>,
     ) -> Result<(), UserError> {
-        let Surveyor { me, library, .. } = self.surveyor;
+        let Surveyor { me, library, listed, .. } = self.surveyor;
+        // A keeper who has stopped keeping reports no copy of an undeleted image, but serves it.
+        let (usage, _) = me.client.usage(me.user.clone()).timeout(me.timeout).await?;
+        if listed.borrow().get(&me.user).is_some_and(|own| own.len() < usage.images as usize) {
+            self.suspicion.raise();
+        }
         let lines = me.recover_from_keepers().await?;
         lines.iter().filter(|line| !told.contains(line)).for_each(|line| veil_env::warn!("{line}"));
         *told = lines;

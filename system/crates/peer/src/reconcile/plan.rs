@@ -115,7 +115,7 @@ pub struct Planner {
     own: Option<BTreeMap<ImageId, String>>,
     /// The files at the previous step.
     here: BTreeSet<ImageId>,
-    /// Files that have vanished since the last survey.
+    /// Files that have vanished since the last survey, or are new.
     vanished: BTreeSet<ImageId>,
     /// The own images that were missing since the library was last complete.
     returning: BTreeSet<ImageId>,
@@ -220,7 +220,8 @@ impl Planner {
             actions.push(Action::CheckJournal);
         }
         self.own = Some(own);
-        self.vanished.clear();
+        // A new photo may be deleted and undeleted while it could still be sealing.
+        self.vanished.retain(|image| now_ms <= RequestId(image.0).unix_ms() + SEALING_MS);
     }
 
     /// Whether a command on this device may be about to put an own image into the library.

@@ -106,6 +106,13 @@ impl Surveyor {
             listed.insert(owner, lines.iter().map(|line| line.image).collect());
             survey.wanted.extend(lines.into_iter().map(|line| entry(line, Role::Keeper)));
         }
+        // What was offered has to come back, even if this peer no longer keeps for its owner.
+        let trashed = BTreeSet::from_iter(self.library.trash().files.values().map(|file| file.owner.clone()));
+        for owner in trashed.iter().filter(|owner| !listed.contains_key(owner)) {
+            for line in self.kept(owner, None).await? {
+                kept.extend(self.library.untrash(line.image).await.then_some(line.image));
+            }
+        }
         let is_held = |image| self.arrivals.is_awaited(image) || self.library.find(image).is_some();
         let deleted = deletions.prove(&self.me, &kept, is_held).await?;
         // Before they are reported as unlisted, or they would be taken for lost, and registered again.

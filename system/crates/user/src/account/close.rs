@@ -5,7 +5,10 @@ use std::{fs, io::ErrorKind, path::Path};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use veil_client::{ClientError, Credential};
 use veil_crypto::identity::Password;
-use veil_directory::{EndSessions, Refusal, RevokeInvitation, SetKeeperGroups, SetKeepers, Unblock};
+use veil_directory::{
+    EndSessions, Refusal, RevokeInvitation, SetKeeperGroups, SetKeepers, Unblock,
+    extension::second_copies::{KeptOwners, StopKeeping},
+};
 use veil_env::FileError;
 use veil_types::ImageId;
 
@@ -69,6 +72,7 @@ impl LoggedIn {
         let images: Vec<ImageId> = self.own_images().await?.iter().map(|line| line.image).collect();
         self.withdraw_all(&images).await?;
         self.remove_records().await?;
+        self.stop_keeping().await?;
         delete_library()?;
         for folder in ["content-keys", "sealed", "queue", "journal"] {
             removed(&self.home.folder().join(folder).join(user.as_str()), |path| fs::remove_dir_all(path))?;
@@ -82,6 +86,21 @@ impl LoggedIn {
         // Last, because a running peer ends with its session.
         client.end_sessions(EndSessions { user: user.clone(), keep: None }).timeout(*timeout).await?;
         Ok(images.len())
+    }
+
+    /// Tells the owners that the copies here are gone. To them, the user would only seem to be offline.
+    async fn stop_keeping(&self) -> Result<(), ClientError> {
+        let Self { client, user, timeout, .. } = self;
+        loop {
+            let owners = match client.query(KeptOwners { keeper: user.clone() }).timeout(*timeout).await {
+                Err(error) if error.needs_upgrade() => return Ok(()),
+                owners => owners?,
+            };
+            if owners.is_empty() {
+                return Ok(());
+            }
+            client.execute(StopKeeping { keeper: user.clone(), owners }).timeout(*timeout).await?;
+        }
     }
 
     async fn remove_records(&self) -> Result<(), UserError> {

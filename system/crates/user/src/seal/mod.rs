@@ -21,6 +21,7 @@ use veil_wire::client::NewImage;
 use crate::{
     LoggedIn, Photo, Progress, UserError,
     device::pending::{Answered, Intent, Pending, forget_image},
+    journal::Noted,
     seal::device_sealer::DeviceSealer,
 };
 
@@ -82,13 +83,16 @@ impl LoggedIn {
     pub async fn withdraw(&self, image: ImageId) -> Result<(), UserError> {
         // If the same picture is sealed again, it becomes a new image.
         forget_image(&self.home.pending(), image);
+        let title = self.title_before_deletion(image).await;
         let withdraw = Withdraw { owner: self.user.clone(), image };
         let withdrawn = self.client.withdraw(withdraw).timeout(self.timeout).await;
         // If the answer to an earlier attempt was lost, the image no longer exists.
         if matches!(withdrawn, Ok(()) | Err(ClientError::Refused(Refusal::UnknownImage { .. }))) {
             self.forget_content_key(image)?;
         }
-        Ok(withdrawn?)
+        withdrawn?;
+        title.into_iter().for_each(|title| self.journal().record(Noted::LastTitle(image, title)));
+        Ok(())
     }
 }
 

@@ -70,7 +70,11 @@ impl AnyAsked {
             Extended::Extension(ExtensionRequest::Execute(_, command)) => command.cluster_version(),
             Extended::Extension(ExtensionRequest::Read(query)) => query.cluster_version(),
         };
-        if cluster_version <= 3 { 15 } else { 16 }
+        match cluster_version {
+            ..=3 => 15,
+            4 => 16,
+            _ => 17,
+        }
     }
 
     /// See [`Request::timeout_ms`].

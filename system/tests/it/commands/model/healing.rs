@@ -1,6 +1,8 @@
 //! The same with running peers, a keeper, and accidents. Nobody types a command to repair anything, except the one that gives
 //! a device a recovery code or the cluster's new address.
 
+mod trash;
+
 use std::{
     fs::{self, File},
     path::PathBuf,
@@ -10,6 +12,7 @@ use std::{
 use rand::{RngExt as _, seq::IteratorRandom as _};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::{Pid, Signal};
+use serde_json::Value;
 
 use super::{Action, DESKTOP, Name, Promise, Router, Trial, VIEWERS, file, seeds, steps};
 use crate::commands::scene::{signal, until};
@@ -42,12 +45,29 @@ enum Step {
     LoseHomeServer,
     /// A file is damaged while its peer is off.
     Damage(Name, Damage),
-    /// Anna deletes a photo, and gets it back.
-    Undelete,
+    /// Anna moves a photo to another album, deletes it, and gets it back.
+    Undelete(Keeper),
+    /// Anna deletes a photo, and the keeper erases it.
+    Erase(Keeper),
+    /// The keeper's peer is off for a while, or keeps for nobody.
+    Away(Keeper),
+    /// The keeper deletes her account, and Anna chooses another.
+    ReplaceKeeper,
     /// Node 1 gets no further changes.
     FallBehind,
     /// The other nodes are lost.
     Recover,
+}
+
+/// What the keeper's peer does meanwhile.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Keeper {
+    Keeps,
+    /// It runs without `--keep-for`.
+    Stopped,
+    Offline,
+    /// It is offline, and has set the file aside.
+    Damaged,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -62,7 +82,7 @@ impl Step {
     fn random(rng: &mut ChaCha8Rng, trial: &Trial) -> Self {
         let photos = trial.model.photos.iter();
         let grants = photos.flat_map(|(&photo, it)| it.views.keys().map(move |&whom| (photo, whom)));
-        match (rng.random_range(0..26), grants.choose(rng)) {
+        match (rng.random_range(0..31), grants.choose(rng)) {
             (0, _) => Self::LoseLibrary(DESKTOP),
             (1, _) => Self::LoseLibrary(KEEPER),
             (2, _) => Self::LoseDisk,
@@ -75,7 +95,12 @@ impl Step {
                 [KEEPER, DESKTOP][rng.random_range(0..2)],
                 [Damage::FlipBit, Damage::Empty, Damage::Remove][rng.random_range(0..3)],
             ),
-            (10, _) => Self::Undelete,
+            (10 | 13, _) => Self::Undelete([Keeper::Keeps, Keeper::Stopped][rng.random_range(0..2)]),
+            (14 | 15, _) => Self::Erase(
+                [Keeper::Keeps, Keeper::Stopped, Keeper::Offline, Keeper::Damaged][rng.random_range(0..4)],
+            ),
+            (16, _) => Self::Away([Keeper::Stopped, Keeper::Offline][rng.random_range(0..2)]),
+            (17, _) => Self::ReplaceKeeper,
             (11 | 12, _) if trial.copied.is_some() => Self::Recover,
             (11 | 12, _) => Self::FallBehind,
             _ => Self::User(Action::random(rng, &trial.model)),
@@ -89,6 +114,8 @@ struct Healing {
     kept: Vec<usize>,
     /// Anna's recovery code, if it is valid and in the backup.
     code: Option<String>,
+    /// The user in the home folder [`KEEPER`].
+    keeper: String,
 }
 
 impl Healing {
@@ -96,9 +123,17 @@ impl Healing {
         let trial = Trial::new();
         trial.join(KEEPER, KEEPER);
         trial.anna(&format!("keepers add {KEEPER}"));
-        let mut healing = Self { trial, kept: Vec::new(), code: None };
+        let mut healing = Self { trial, kept: Vec::new(), code: None, keeper: KEEPER.to_owned() };
+        healing.start_peers();
+        until("Anna is told that no backup has her account", || healing.status()["in_backup"] == false);
         healing.take(Step::User(Action::BackUp));
+        assert_eq!(healing.status()["in_backup"], true);
         healing
+    }
+
+    /// What Anna is told about her keeper.
+    fn status(&self) -> Value {
+        self.trial.done(DESKTOP, "keepers status")[0].clone()
     }
 
     fn at(&self, home: &str, name: &str) -> PathBuf {
@@ -115,7 +150,7 @@ impl Healing {
     }
 
     fn library(&self, home: &str) -> PathBuf {
-        self.at(home, "clusters/home/library").join(if home == KEEPER { KEEPER } else { "anna" })
+        self.at(home, "clusters/home/library").join(if home == KEEPER { &self.keeper } else { "anna" })
     }
 
     /// The session in which the keeper has last recorded what it keeps.
@@ -140,11 +175,15 @@ impl Healing {
                 DESKTOP => "peer --timeout 10s",
                 _ => "open --print --timeout 10s",
             };
-            let [out, err] = ["out", "err"].map(|name| File::create(self.at(&home, name)).unwrap());
-            let peer = Peer(self.trial.command(&home, line).stdout(out).stderr(err).spawn().unwrap());
-            self.trial.peers.insert(home.clone(), peer);
-            until("the peer is online", || self.sessions(&home) > 0);
+            self.start_peer(&home, line);
         }
+    }
+
+    fn start_peer(&mut self, home: &str, line: &str) {
+        let [out, err] = ["out", "err"].map(|name| File::create(self.at(home, name)).unwrap());
+        let peer = Peer(self.trial.command(home, line).stdout(out).stderr(err).spawn().unwrap());
+        self.trial.peers.insert(home.to_owned(), peer);
+        until("the peer is online", || self.sessions(home) > 0);
     }
 
     fn take(&mut self, step: Step) {
@@ -154,7 +193,10 @@ impl Healing {
             Step::FallBehind if self.at("cluster", "n2").exists() => self.trial.copy_folders(),
             Step::FallBehind => {}
             Step::Damage(home, damage) => self.damage(home, damage),
-            Step::Undelete => self.undelete(),
+            Step::Undelete(keeper) => self.undelete(keeper),
+            Step::Erase(keeper) => self.erase(keeper),
+            Step::Away(keeper) => self.away(keeper),
+            Step::ReplaceKeeper => self.replace_keeper(),
             Step::User(action) => self.act(action),
             Step::LoseLibrary(home) => {
                 self.trial.peers.remove(home);
@@ -174,7 +216,7 @@ impl Healing {
         }
         // From here on, each of them has to come back from any accident.
         until("Anna is shown a verified second copy of each photo", || {
-            let shown = &self.trial.done(DESKTOP, "keepers status")[0];
+            let shown = self.status();
             let lacks = |photo: &usize| {
                 shown["lacks"].as_array().unwrap().contains(&self.trial.ids[*photo].as_str().into())
             };
@@ -184,7 +226,7 @@ impl Healing {
             step,
             Step::LoseDisk
                 | Step::LoseHomeServer
-                | Step::Undelete
+                | Step::Undelete(_)
                 | Step::LoseLibrary(DESKTOP)
                 | Step::Damage(DESKTOP, _)
         ) {
@@ -240,20 +282,6 @@ impl Healing {
         until("the file is replaced", || {
             self.copy(home, photo).and_then(|path| fs::read(path).ok()).is_some_and(|now| now != bytes)
         });
-    }
-
-    fn undelete(&mut self) {
-        let Some(&photo) = self.kept.first() else { return };
-        let (mut before, id) = (self.trial.model.photos[&photo].clone(), self.trial.ids[photo].clone());
-        self.act(Action::Delete { photo });
-        until("the keeper offers the photo", || self.trial.anna("undelete").to_string().contains(&id));
-        self.trial.anna(&format!("undelete {id}"));
-        // The keeper's record may be from before a move.
-        self.trial.anna(&format!("album add {} {id}", before.album));
-        before.views.clear();
-        self.trial.model.photos.insert(photo, before);
-        self.trial.promise(Promise::Deleted(photo), false);
-        self.kept.push(photo);
     }
 
     /// Believes what the peers report, until no promise is undone, and each photo that had a second copy is listed again.
@@ -440,7 +468,7 @@ fn each_photo_that_is_shown_with_a_second_copy_comes_back() {
         Step::User(Action::Seal { album: "Trip", whom: "ben" }),
         Step::FallBehind,
         Step::User(Action::Grant { photo: 1, whom: "ben", views: 0 }),
-        Step::Undelete,
+        Step::Undelete(Keeper::Keeps),
         Step::User(Action::Seal { album: "Private", whom: "carl" }),
         Step::Recover,
         Step::Damage(KEEPER, Damage::Remove),
