@@ -32,13 +32,13 @@ use evaluation_report::{
 };
 use evaluation_run::escape;
 use indicatif::ProgressBar;
-use loadgen_console::{self as console, Verbosity};
-use loadgen_run::cli::{
-    self, Failure, LONG_VERSION, Recorded, Reseed, RunArgs, ShellCommand, end_on_signals_with,
+use loadgen_cli::{
+    Failure, LONG_VERSION, Recorded, Reseed, RunArgs, ShellCommand, end_on_signals_with,
     examples::{self, InitArgs},
     node::{self as child, NodeCommand},
     trial::{self, TryArgs},
 };
+use loadgen_console::{self as console, Verbosity};
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 /// Test a distributed system under load and faults, check its responses, and report a verdict.
@@ -324,7 +324,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
             }
             let mut options = run.into_options(all.only()?)?;
             let data = options.retention.hold();
-            match cli::execute(options, RESEED) {
+            match loadgen_cli::execute(options, RESEED) {
                 Ok(Recorded { folder, .. }) => {
                     let folder_name = escape::line(&folder.display().to_string());
                     let held = data.folders();

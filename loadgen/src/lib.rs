@@ -60,13 +60,14 @@ pub mod limit {
 
 /// Starts and stops the nodes of a run, and disturbs them and their links.
 pub mod cluster {
+    pub use loadgen_cli::node as child;
     pub use loadgen_cluster::{
         ClockControl, Cluster, Containers, Crash, Description, DiskControl, Driver, DriverError,
         DriverFuture, FIRST_DATABASE, FIRST_PEER, FirstRun, Host, LinkControl, LinkNeeds, MachineControl,
         NodeControl, NodeLimits, NodeState, NodeStates, Server, SlowDisk, WrongClock, process_name,
     };
     pub use loadgen_drivers::{ServerOptions, ServerProcesses};
-    pub use loadgen_run::{cli::node as child, start_cluster as start};
+    pub use loadgen_run::start_cluster as start;
     pub use loadgen_veil::{
         PeerOptions, PeerProcesses, ProcessCluster, SimulatedCluster, StartOptions, first_panic,
         in_simulation,
@@ -89,7 +90,7 @@ pub mod systems {
 
 /// The `loadgen` program, and the parts that it shares with the `evaluation` program.
 pub mod cli {
-    pub use loadgen_run::cli::{
+    pub use loadgen_cli::{
         Cli, Failure, Recorded, Reseed, ShellCommand, WatchArgs, end_on_signals, main, node,
     };
 

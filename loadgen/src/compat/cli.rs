@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use loadgen_run::cli::{Failure, Recorded, Reseed, TrustArgs, WatchArgs};
+use loadgen_cli::{Failure, Recorded, Reseed, TrustArgs, WatchArgs};
 use loadgen_scenario::{Driver, ScenarioError};
 use veil_env::network::address::AddressList;
 
@@ -18,7 +18,7 @@ use super::{
 /// # Errors
 /// When there is nothing to judge.
 pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -> Result<PathBuf, Failure> {
-    loadgen_run::cli::run_scenario(args.to_inner(), scenario.to_inner(), reseed)
+    loadgen_cli::run_scenario(args.to_inner(), scenario.to_inner(), reseed)
 }
 
 /// Carries out a run. The first Ctrl-C ends the load and keeps the recordings, the second
@@ -29,7 +29,7 @@ pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -
 /// # Errors
 /// When there is nothing to judge.
 pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Failure> {
-    loadgen_run::cli::execute(options.into_inner(), reseed)
+    loadgen_cli::execute(options.into_inner(), reseed)
 }
 
 /// Carries out a simulated run.
@@ -37,7 +37,7 @@ pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, 
 /// # Errors
 /// When it cannot be carried out there, or at all.
 pub fn simulate(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
-    loadgen_run::cli::simulate(options.into_inner(), reseed)
+    loadgen_cli::simulate(options.into_inner(), reseed)
 }
 
 /// The command line of `run`.
@@ -58,7 +58,7 @@ pub struct RunArgs {
     pub keep_data: bool,
 }
 
-convert!(RunArgs = loadgen_run::cli::RunArgs { output, watch, nodes, trust, keep_data; scenario });
+convert!(RunArgs = loadgen_cli::RunArgs { output, watch, nodes, trust, keep_data; scenario });
 
 impl RunArgs {
     /// The scenario file, if there is one: neither standard input nor the default.
@@ -82,11 +82,11 @@ pub struct ScenarioArgs {
     pub seed: Option<u64>,
     /// How nodes are started.
     pub driver: Option<Driver>,
-    rest: loadgen_run::cli::ScenarioArgs,
+    rest: loadgen_cli::ScenarioArgs,
 }
 
 impl Released for ScenarioArgs {
-    type Inner = loadgen_run::cli::ScenarioArgs;
+    type Inner = loadgen_cli::ScenarioArgs;
 
     fn from_inner(mut rest: Self::Inner) -> Self {
         Self { file: rest.file.take(), seed: rest.seed, driver: rest.driver, rest }
@@ -124,7 +124,7 @@ macro_rules! parse_like_inner {
     ($($type:ident),*) => {$(
         impl FromArgMatches for $type {
             fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-                loadgen_run::cli::$type::from_arg_matches(matches).map(released)
+                loadgen_cli::$type::from_arg_matches(matches).map(released)
             }
 
             fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -137,15 +137,15 @@ macro_rules! parse_like_inner {
 
         impl Args for $type {
             fn group_id() -> Option<clap::Id> {
-                loadgen_run::cli::$type::group_id()
+                loadgen_cli::$type::group_id()
             }
 
             fn augment_args(command: Command) -> Command {
-                loadgen_run::cli::$type::augment_args(command)
+                loadgen_cli::$type::augment_args(command)
             }
 
             fn augment_args_for_update(command: Command) -> Command {
-                loadgen_run::cli::$type::augment_args_for_update(command)
+                loadgen_cli::$type::augment_args_for_update(command)
             }
         }
     )*};

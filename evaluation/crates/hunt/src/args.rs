@@ -7,8 +7,9 @@ use std::{
 
 use clap::Args;
 use evaluation_experiment::search::{Progress, parse_limit};
+use loadgen_cli::RunArgs;
 use loadgen_console as console;
-use loadgen_run::{cli::RunArgs, live::DisplayMode};
+use loadgen_run::live::DisplayMode;
 use loadgen_scenario::{Edit, Implied, Metric, Scenario, ScenarioChange, custom::Driving};
 
 use crate::{

@@ -16,10 +16,10 @@ use clap::Args;
 use evaluation_analysis::findings::{checks, signature_of, violation};
 use evaluation_experiment::child;
 use evaluation_run::RunDirectory;
+use loadgen_cli::Reseed;
 use loadgen_record::properties::Property;
 use loadgen_run::{
     Retention, RunOptions,
-    cli::Reseed,
     live::DisplayMode,
     search::{Learned, Search, Status},
 };

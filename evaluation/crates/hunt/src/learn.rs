@@ -10,9 +10,10 @@ use std::{
 use clap::Args;
 use evaluation_analysis::verdict::Verdict;
 use evaluation_run::escape;
+use loadgen_cli::RunArgs;
 use loadgen_console as console;
 use loadgen_record::{properties::Status, quantity::counted};
-use loadgen_run::{cli::RunArgs, search::Learned};
+use loadgen_run::search::Learned;
 use loadgen_scenario::{
     Arrival, Edit, OperationId, Scenario, ScenarioChange, ScenarioText,
     custom::{Custom, Driving},

@@ -10,8 +10,8 @@ use evaluation_report::{
     Folder, absences, file,
     page::{heading, mark, page},
 };
+use loadgen_cli::RunArgs;
 use loadgen_record::quantity::counted;
-use loadgen_run::cli::RunArgs;
 use maud::{Markup, html};
 
 use crate::{error::Result, findings::Entry, summary::Summary};

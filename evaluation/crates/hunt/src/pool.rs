@@ -10,9 +10,10 @@ use std::{
 };
 
 use evaluation_experiment::{child, search::Runs};
+use loadgen_cli::RunArgs;
 use loadgen_console::signals::Stops;
 use loadgen_record::file;
-use loadgen_run::{cli::RunArgs, search::Status};
+use loadgen_run::search::Status;
 use loadgen_scenario::Scenario;
 use tempfile::TempDir;
 use tokio::{

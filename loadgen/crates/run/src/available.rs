@@ -63,7 +63,7 @@ pub async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
 }
 
 /// Adds what a running cluster shows.
-pub(crate) async fn with_services(
+pub async fn with_services(
     inventory: Inventory,
     cluster: &dyn loadgen_cluster::Cluster,
 ) -> Result<Inventory, DriverError> {

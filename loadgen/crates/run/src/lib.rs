@@ -7,10 +7,10 @@
 mod audit;
 mod available;
 mod calls;
-pub mod cli;
 mod clocks;
 mod commit;
 mod deployment;
+mod dry_run;
 mod error;
 mod failures;
 mod folder;
@@ -35,7 +35,6 @@ pub mod search;
 mod social;
 mod stages;
 mod start;
-mod summary;
 mod supervision;
 mod system;
 mod trials;
@@ -43,16 +42,18 @@ mod watching;
 
 use std::path::PathBuf;
 
-pub use available::on_this_machine;
+pub use available::{on_this_machine, with_services};
 use deployment::{Deployment, Run};
+pub use dry_run::DryRun;
 pub use error::RunError;
 pub use folder::make as make_folder;
 pub use loadgen_cluster::retention::{HeldData, Retention};
 pub use loadgen_record::is_running;
-use loadgen_scenario::{Origin, Scenario};
+use loadgen_scenario::{Origin, Scenario, ScenarioChange};
 pub use machine::describe as describe_machine;
 pub use options::RunOptions;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
+pub use redaction::Redaction;
 pub use start::{Started, SystemOptions, start_cluster, start_servers};
 use tokio::sync::watch;
 pub use watching::WatchOptions;
@@ -76,7 +77,7 @@ pub async fn run(options: RunOptions, stop: watch::Receiver<bool>) -> Result<Pat
 /// Settles the scenario, and refuses what cannot be carried out.
 async fn admit(mut options: RunOptions, stop: &watch::Receiver<bool>) -> Result<RunOptions, RunError> {
     if let Some((addresses, _)) = options.nodes.take_if(|_| options.scenario.system().has_own_client) {
-        let changes = cli::http::to_running("--nodes", addresses);
+        let changes = ScenarioChange::to_running("--nodes", addresses);
         options.scenario = Scenario::parse_changed(&options.scenario.to_toml(), "the scenario", &changes)?;
     }
     let has_chaos = options.scenario.chaos.is_some();

@@ -20,7 +20,7 @@ pub struct RunOptions {
     pub nodes: Option<(Vec<String>, NodeAccess)>,
     /// Nodes that speak Veil's protocol, with a driver of the caller's. They take the place of those of the scenario's driver.
     pub cluster: Option<Arc<dyn Cluster>>,
-    /// The executable that acts as a node, see [`crate::cli::node`], and as a generator, see
+    /// The executable that acts as a node, see `loadgen_cli::node`, and as a generator, see
     /// [`loadgen_workload::generator::child`].
     pub program: PathBuf,
     /// What becomes of the nodes' data folders.

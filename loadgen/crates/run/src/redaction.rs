@@ -14,19 +14,20 @@ use crate::RunError;
 
 /// While it exists, the run's tables are [stored without secrets](redaction). It redacts logs, the files of the nodes and the
 /// copies of sources when it is dropped, however the run has ended.
-pub(crate) struct Redaction {
+pub struct Redaction {
     run: PathBuf,
 }
 
 impl Redaction {
-    pub(crate) fn new(scenario: &Scenario, run: &Path) -> Self {
+    /// Begins to redact what is stored in the directory `run`.
+    pub fn new(scenario: &Scenario, run: &Path) -> Self {
         let secrets = scenario.cluster.custom.as_ref().map(|custom| custom.secrets());
         redaction::register(run, secrets.unwrap_or_default());
         Self { run: run.to_owned() }
     }
 
     /// A text without the secrets that are known by now.
-    pub(crate) fn text(&self, text: &str) -> String {
+    pub fn text(&self, text: &str) -> String {
         redaction::secrets(&self.run).redact(text)
     }
 

@@ -21,6 +21,22 @@ impl ScenarioChange {
     pub fn is_within(&self, whole: &str) -> bool {
         is_in(&self.key, whole)
     }
+
+    /// The changes that have a scenario use running nodes instead of starting its own.
+    #[doc(hidden)]
+    pub fn to_running(option: &str, addresses: Vec<String>) -> Vec<Self> {
+        let change = |key: &str, edit| Self { option: option.to_owned(), key: key.to_owned(), edit };
+        let unused = [
+            "cluster.nodes",
+            "cluster.driver",
+            "cluster.cpus",
+            "cluster.memory",
+            "cluster.disk",
+            "node.prepare",
+        ];
+        let removed = unused.into_iter().map(|key| change(key, Edit::Remove));
+        removed.chain([change("node.address", Edit::Set(addresses.into()))]).collect()
+    }
 }
 
 /// Whether `key` is the key `whole`, or a key within its value.

@@ -23,13 +23,9 @@ use anyhow::Context as _;
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
 use evaluation_run::{RunDirectory, escape};
+use loadgen_cli::{Failure, RunArgs, execute};
 use loadgen_console::{self as console, signals::Stops};
-use loadgen_run::{
-    Retention, RunOptions,
-    cli::{Failure, RunArgs, execute},
-    live::DisplayMode,
-    make_folder,
-};
+use loadgen_run::{Retention, RunOptions, live::DisplayMode, make_folder};
 use loadgen_scenario::Scenario;
 
 use self::{

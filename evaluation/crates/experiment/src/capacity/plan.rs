@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use loadgen_cli::StageOptions;
 use loadgen_record::quantity::thousands;
-use loadgen_run::cli::StageOptions;
 use loadgen_scenario::{
     Arrival, Driver, Implied, Limit, Load, Metric, OutcomeKind, Scenario, Stage, When, Window,
     custom::ModelSpec,

@@ -6,11 +6,9 @@ use std::{
 };
 
 use evaluation_run::escape;
+use loadgen_cli::{Failure, Reseed, execute};
 use loadgen_console as console;
-use loadgen_run::{
-    RunOptions,
-    cli::{Failure, Reseed, execute},
-};
+use loadgen_run::RunOptions;
 use loadgen_scenario::Scenario;
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};

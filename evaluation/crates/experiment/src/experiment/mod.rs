@@ -16,12 +16,9 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use loadgen_cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, execute};
 use loadgen_console as console;
-use loadgen_run::{
-    Retention, RunOptions, WatchOptions,
-    cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, execute},
-    make_folder,
-};
+use loadgen_run::{Retention, RunOptions, WatchOptions, make_folder};
 use loadgen_scenario::Experiment;
 
 use self::index::Index;

@@ -20,8 +20,8 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use loadgen_cli::ScenarioArgs;
 use loadgen_console::{self as console, signals::Stops};
-use loadgen_run::cli::ScenarioArgs;
 use loadgen_scenario::{Arrival, Driver, Scenario};
 
 use self::{

@@ -16,11 +16,12 @@ use loadgen_record::{
     read_events, text,
     trials::{TrialRecord, Unsteady},
 };
+use loadgen_run::limits::Judged;
 use loadgen_scenario::Scenario;
 use veil_types::in_json;
 
 use super::unusable;
-use crate::{limits::Judged, summary::Summary};
+use crate::summary::Summary;
 
 /// Prints a summary of the run, whether its limits hold, and where it was recorded.
 pub(super) fn finish(folder: &Path, json: bool) -> ExitCode {

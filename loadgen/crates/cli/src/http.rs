@@ -126,14 +126,6 @@ fn change(option: &str, key: &str, edit: Edit) -> ScenarioChange {
     ScenarioChange { option: option.to_owned(), key: key.to_owned(), edit }
 }
 
-/// The changes that have a scenario use running nodes instead of starting its own.
-pub(crate) fn to_running(option: &str, addresses: Vec<String>) -> Vec<ScenarioChange> {
-    let unused =
-        ["cluster.nodes", "cluster.driver", "cluster.cpus", "cluster.memory", "cluster.disk", "node.prepare"];
-    let removed = unused.into_iter().map(|key| change(option, key, Edit::Remove));
-    removed.chain([change(option, "node.address", Edit::Set(addresses.into()))]).collect()
-}
-
 impl HttpArgs {
     /// The scenario that `--url` stands for if there is no file.
     pub(super) fn scenario(&self, url: &Url) -> Result<ScenarioText, ScenarioError> {
@@ -275,7 +267,7 @@ impl HttpArgs {
                 url.origin().ascii_serialization(),
                 &url[Position::BeforePath..Position::AfterQuery]
             );
-            changes = to_running("--url", vec![address]);
+            changes = ScenarioChange::to_running("--url", vec![address]);
         }
         let custom = written.cluster.custom.as_ref();
         let mut set =

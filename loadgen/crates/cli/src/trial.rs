@@ -1,16 +1,12 @@
 //! `try`: starts the nodes of a custom system, performs each operation once, and says what is wrong.
 
-use std::{
-    cell::RefCell,
-    path::PathBuf,
-    process::ExitCode,
-    time::{Duration, SystemTime},
-};
+use std::{cell::RefCell, path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
 use loadgen_client::{Op, shown};
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_record::properties::Property;
+use loadgen_run::{DryRun, Redaction, RunOptions};
 use loadgen_scenario::{
     Inventory, Scenario, ScenarioText,
     custom::{Answer, Custom, Driving, ModelSpec, TrialStep},
@@ -23,18 +19,9 @@ use super::{
     play::{Comparison, Player, Sent, show},
     values::{parse_set, set},
 };
-use crate::{
-    RunOptions, available,
-    calls::Calls,
-    redaction::Redaction,
-    system::{SystemUnderTest as _, custom::CustomSystem},
-};
 
 /// How long a queue may take to deliver a message.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// For how long the calls in the background are watched after the last request.
-const BACKGROUND: Duration = Duration::from_secs(2);
 
 /// The command line of `try`.
 #[derive(Debug, Clone, clap::Args)]
@@ -75,7 +62,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let redaction = Redaction::new(&options.scenario, folder.path());
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
-        let inventory = available::on_this_machine(&options.scenario.cluster, &options.program).await;
+        let inventory = loadgen_run::on_this_machine(&options.scenario.cluster, &options.program).await;
         if !inventory.has_project() {
             super::faults::print(&options, &custom.node, &inventory).await?;
         }
@@ -125,22 +112,20 @@ async fn perform(
     redaction: &Redaction,
 ) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
-    let system = CustomSystem::start(options, &options.out).await?;
-    let cluster = system.nodes().cluster.clone().context("no node was started")?;
-    let (start, started) = (Instant::now(), SystemTime::now());
-    let sent = Sent { start, requests: RefCell::default() };
+    let system = DryRun::start(options).await?;
+    let sent = Sent { start: system.start, requests: RefCell::default() };
     let performed = async {
-        for member in cluster.members() {
+        for member in system.cluster.members() {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
         }
-        system.set_up_with(&mut show).await?;
+        system.set_up(&mut show).await?;
         if inventory.has_project() {
-            let inventory = available::with_services(inventory, &*cluster).await?;
+            let inventory = loadgen_run::with_services(inventory, &*system.cluster).await?;
             super::faults::print(options, &custom.node, &inventory).await?;
         }
-        let node = system.asked().first().copied().unwrap_or_default();
+        let node = system.node();
         if let Some(named) = &custom.client.named {
-            return Player { system: &system, custom, node, sent: &sent, comparison }.play(named).await;
+            return Player { system: &system, custom, sent: &sent, comparison }.play(named).await;
         }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
@@ -160,7 +145,7 @@ async fn perform(
                 has_skipped = true;
                 continue;
             }
-            let mut answered = sent.note(f, system.ask(node, &op)).await;
+            let mut answered = sent.note(f, system.ask(&op)).await;
             // A message may take a moment to become visible.
             let deadline = Instant::now() + DELIVERY_TIMEOUT;
             let awaits_message = op.f == "dequeue" && value != Some(Value::Null) && !has_skipped;
@@ -170,7 +155,7 @@ async fn perform(
                 && Instant::now() < deadline
             {
                 sleep(DELIVERY_TIMEOUT / 50).await;
-                answered = system.ask(node, &op).await;
+                answered = system.ask(&op).await;
             }
             show((node, &answered));
             system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
@@ -183,7 +168,7 @@ async fn perform(
                 } else {
                     ""
                 };
-                anyhow::bail!("{}{hint}", system.explain(node, &op, &answered));
+                anyhow::bail!("{}{hint}", system.explain(&op, &answered));
             }
             anyhow::ensure!(
                 is_right,
@@ -197,30 +182,23 @@ async fn perform(
                 anyhow::ensure!(
                     !ids.contains(&answered.value),
                     "{}; expected a new ID",
-                    system.explain(node, &op, &answered)
+                    system.explain(&op, &answered)
                 );
                 ids.push(answered.value);
             }
         }
         Ok(())
     };
-    let performed = match Calls::new(&cluster, &options.scenario, started) {
-        Some(calls) => {
-            let (performed, observed) = calls.during(performed).await;
-            observed.and(calls.during(sleep(BACKGROUND)).await.1)?;
-            console::print(&redaction.text(&super::calls::list(&calls.records(), &sent.requests.borrow())))?;
-            performed
-        }
-        None => performed.await,
-    };
-    if performed.is_ok() {
-        system.rules.try_each().await;
+    let (performed, calls) = system.observe(performed).await?;
+    if let Some(calls) = calls {
+        console::print(&redaction.text(&super::calls::list(&calls, &sent.requests.borrow())))?;
     }
-    let seen = system.rules.finish(start).await;
-    drop(system);
-    cluster.end().await;
-    performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))?;
-    show_properties(&seen.complete(&options.out, &[], started).0.all)
+    if performed.is_ok() {
+        system.try_rules().await;
+    }
+    let properties = system.end().await;
+    performed?;
+    show_properties(&properties?)
 }
 
 /// Lists what became of the user's rules. The error is the first that is violated or undecided.

@@ -21,7 +21,7 @@ const LOGS: &str = "\n[logs]\nstandard = true    # Panics, failed assertions, an
 
 macro_rules! examples {
     ($($name:literal: $($file:literal)*;)*) => {
-        [$(($name, &[$(($file, include_str!(concat!("../../../../examples/", $name, "/", $file)))),*])),*]
+        [$(($name, &[$(($file, include_str!(concat!("../../../examples/", $name, "/", $file)))),*])),*]
     };
 }
 

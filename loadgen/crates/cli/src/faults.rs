@@ -2,13 +2,12 @@
 
 use loadgen_console as console;
 use loadgen_drivers::isolated;
+use loadgen_run::RunOptions;
 use loadgen_scenario::{
     Inventory, Obstacle,
     custom::{Node, Source},
     fault::FaultKind,
 };
-
-use crate::RunOptions;
 
 /// Prints which faults this machine can inject into these members, and why not the others.
 ///

@@ -6,11 +6,12 @@ mod end;
 pub mod examples;
 mod faults;
 mod har;
-pub(crate) mod http;
+mod http;
 pub mod node;
 mod play;
 mod scenario;
 mod shell;
+mod summary;
 mod supervisor;
 pub mod trial;
 mod trust;
@@ -43,7 +44,7 @@ use loadgen_veil::{first_panic, in_simulation};
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 use self::node::NodeCommand;
-use crate::{Retention, RunError, RunOptions, WatchOptions, live::DisplayMode, run};
+use loadgen_run::{Retention, RunError, RunOptions, WatchOptions, live::DisplayMode, run};
 
 /// How long interrupted work may take to finish.
 const ENDING: Duration = Duration::from_secs(2);

@@ -7,11 +7,10 @@ use loadgen_client::{Answered, Op, Turn};
 use loadgen_cluster::requests::Exchanged;
 use loadgen_console as console;
 use loadgen_har::{Reference, Replay};
+use loadgen_run::DryRun;
 use loadgen_scenario::custom::{Answer, Custom, Driving, Flow, NamedRequests};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-
-use crate::system::{SystemUnderTest as _, custom::CustomSystem};
 
 /// With a recording, so many users each play every flow so many times. The second time shows what works only once, and the
 /// second user what works only in one session.
@@ -70,9 +69,8 @@ impl Sent {
 
 /// Plays a scenario at one node.
 pub(super) struct Player<'a> {
-    pub(super) system: &'a CustomSystem,
+    pub(super) system: &'a DryRun,
     pub(super) custom: &'a Custom,
-    pub(super) node: usize,
     pub(super) sent: &'a Sent,
     pub(super) comparison: Option<&'a Comparison>,
 }
@@ -88,7 +86,8 @@ struct User<'a> {
 impl Player<'_> {
     /// Logs in, and goes through each request and flow of the load, without think time.
     pub(super) async fn play(&self, named: &NamedRequests) -> anyhow::Result<()> {
-        let Self { system, custom, node, sent, comparison } = *self;
+        let Self { system, custom, sent, comparison } = *self;
+        let node = system.node();
         let (users, rounds) = if comparison.is_some() { (USERS, ROUNDS) } else { (1, 1) };
         let replay = comparison.map(|one| one.reference.replay());
         let (mut user, mut number) = (User { turn: Turn::default(), replay, label: String::new() }, 0);
@@ -97,7 +96,7 @@ impl Player<'_> {
             let label = |text: String| comparison.map(|_| text).unwrap_or_default();
             (user.turn, user.label) = (turn, label(format!("user {}: ", client + 1)));
             self.take_exchanged();
-            if let Some(answered) = system.client.log_in_as(turn, node).await {
+            if let Some(answered) = system.client().log_in_as(turn, node).await {
                 show((node, &answered));
                 self.compare_login(&mut user, &self.take_exchanged())?;
                 self.check(&Op::plain("the login"), &answered)?;
@@ -110,7 +109,7 @@ impl Player<'_> {
                         user.turn.seed = user.turn.seed.wrapping_add(u64::from(round));
                         self.play_flow(&mut user, flow, Op { value: json!(number), ..op }).await?;
                     } else if (client, round) == (0, 0) {
-                        let answered = sent.note(f, system.ask(node, &op)).await;
+                        let answered = sent.note(f, system.ask(&op)).await;
                         show((node, &answered));
                         self.check(&op, &answered)?;
                     }
@@ -118,7 +117,7 @@ impl Player<'_> {
                 }
             }
         }
-        system.client.traffic().1.warnings().for_each(console::aside);
+        system.client().traffic().1.warnings().for_each(console::aside);
         Ok(())
     }
 
@@ -126,8 +125,8 @@ impl Player<'_> {
         let (name, began) = (op.f, Instant::now());
         let mut run = self
             .system
-            .client
-            .begin(flow, user.turn, self.node, &op)
+            .client()
+            .begin(flow, user.turn, self.system.node(), &op)
             .context("a flow needs HTTP templates")?;
         let mut next = run.next_step();
         while let Some(step) = next {
@@ -138,7 +137,7 @@ impl Player<'_> {
             }
             let deadline = Instant::now() + self.custom.client.timeouts.setup;
             let answered = self.sent.note(op.f, run.send(user.turn, deadline, || Some(began))).await;
-            show((self.node, &answered));
+            show((self.system.node(), &answered));
             next = run.next_step();
             // The user may have logged in again on the way.
             let mut exchanged = self.take_exchanged();
@@ -155,12 +154,12 @@ impl Player<'_> {
     }
 
     fn take_exchanged(&self) -> Vec<Exchanged> {
-        self.comparison.map(|_| self.system.client.take_exchanged()).unwrap_or_default()
+        self.comparison.map(|_| self.system.client().take_exchanged()).unwrap_or_default()
     }
 
     fn check(&self, op: &Op, answered: &Answered) -> anyhow::Result<()> {
         self.system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
-        anyhow::ensure!(answered.answer == Answer::Ok, "{}", self.system.explain(self.node, op, answered));
+        anyhow::ensure!(answered.answer == Answer::Ok, "{}", self.system.explain(op, answered));
         Ok(())
     }
 
