@@ -6,9 +6,12 @@ use std::{
     collections::BTreeSet,
     fs::File,
     io::{self, BufRead as _, BufReader, Write as _},
-    os::fd::AsFd as _,
+    os::{fd::AsFd as _, unix::process::parent_id},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Instant,
 };
 
@@ -30,6 +33,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     error::{HuntError, Result},
     outcome::Outcome,
+    scratch,
 };
 
 /// The history so far is checked for at most one part in this many of the time.
@@ -79,6 +83,8 @@ pub(crate) enum Message {
     Notice(String),
     /// The system works. The answer is a line with the next trial as a scenario, or `null`.
     Steady(Box<Status>),
+    /// The first fault of that trial has been injected.
+    Injected,
 }
 
 /// The hunt, as a run sees it.
@@ -86,6 +92,8 @@ pub(crate) enum Message {
 struct Parent {
     args: AttemptArgs,
     socket: Mutex<File>,
+    /// Whether the hunt has chosen a trial of which nothing has been injected yet.
+    is_planned: AtomicBool,
     /// The types of the run's faults so far.
     kinds: Mutex<BTreeSet<&'static str>>,
     /// When the history may next be checked; `None` if it is only checked at the end, or is suspect already.
@@ -126,6 +134,7 @@ impl Parent {
         let Some(text) = serde_json::from_str::<Option<String>>(&line)? else { return Ok(None) };
         let faults = Scenario::parse(&text, "the drawn trial")?.faults;
         self.kinds.lock().extend(faults.iter().map(|fault| fault.kind.name()));
+        self.is_planned.store(true, Ordering::Relaxed);
         Ok(Some(faults))
     }
 }
@@ -140,6 +149,13 @@ impl Search for Parent {
             return None;
         }
         self.ask(status).map_err(|error| *self.error.lock() = Some(error)).ok()?
+    }
+
+    fn hear_injected(&self) {
+        if self.is_planned.swap(false, Ordering::Relaxed) {
+            // If the hunt has ended, the next question finds that out.
+            let _ = self.send(&Message::Injected);
+        }
     }
 
     fn tolerates(&self, property: &Property) -> bool {
@@ -175,6 +191,17 @@ impl Search for Parent {
 /// # Errors
 /// If the run cannot be made or read.
 pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serialize, HuntError> {
+    let (hunt, held) = (parent_id(), args.scenario.parent().and_then(scratch::hold));
+    let outcome = make_run(args, reseed);
+    drop(held);
+    // The hunt was killed.
+    if let Some(out) = args.scenario.parent().and_then(Path::parent).filter(|_| parent_id() != hunt) {
+        scratch::remove_abandoned(out);
+    }
+    outcome
+}
+
+fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     let usual = child::options(&args.scenario, args.scenario.with_file_name(""), args.prepared);
     let usual = usual.map_err(|error| HuntError::Run(error.into()))?;
     // No program that the run starts is to inherit the socket.
@@ -188,6 +215,7 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     let parent = Arc::new(Parent {
         args: args.clone(),
         socket,
+        is_planned: AtomicBool::new(false),
         kinds,
         next_check,
         passed: Mutex::default(),

@@ -12,7 +12,7 @@ use humantime::format_duration;
 use loadgen_console as console;
 use loadgen_record::quantity::counted;
 use loadgen_run::search::Status;
-use loadgen_scenario::Scenario;
+use loadgen_scenario::{Fault, Scenario};
 use veil_env::os_error::with_causes;
 
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
     outcome::Outcome,
     output, page, plan,
     planner::{Purpose, Run},
-    pool::{self, Judged, Pool, STOPPED},
+    pool::{self, Chooser, Judged, Pool, STOPPED},
     reduce::{Failure, Reducer},
     search::Search,
     summary::Summary,
@@ -106,8 +106,8 @@ async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
     let make = async |(mut run, scenario): (Run, Scenario)| {
         let (began, has_raised_rate) = (Instant::now(), run.has_raised_rate);
         let has_trials = !matches!(run.purpose, Purpose::DataControl(_));
-        let mut choose = |status| hunt.borrow_mut().next_trial(&mut run, &status, began);
-        let result = pool.run(&scenario, has_raised_rate, has_trials.then_some(&mut choose)).await;
+        let mut trials = Trials { hunt, run: &mut run, began, planned: None };
+        let result = pool.run(&scenario, has_raised_rate, has_trials.then_some(&mut trials)).await;
         (run, result)
     };
     let mut runs = Runs::default();
@@ -122,6 +122,38 @@ async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
     }
     pool.drain(runs).await;
     hunt.borrow_mut().fatal.take().map_or(goes_on.map(drop), Err)
+}
+
+/// The trials of one run.
+struct Trials<'a, 'b> {
+    hunt: &'a RefCell<Hunt<'b>>,
+    run: &'a mut Run,
+    began: Instant,
+    /// The next one in words, until it begins.
+    planned: Option<String>,
+}
+
+impl Chooser for Trials<'_, '_> {
+    fn next_trial(&mut self, status: Status) -> Option<Scenario> {
+        let mut hunt = self.hunt.borrow_mut();
+        let trial = hunt.next_trial(self.run, &status, self.began);
+        let cluster = &hunt.search.planner.known.base.cluster;
+        let is_control = matches!(self.run.purpose, Purpose::Control(..) | Purpose::ExitControl(_));
+        let faults = trial.as_deref().filter(|faults| !is_control && !faults.is_empty());
+        self.planned = faults.map(|faults| describe_all(faults, cluster));
+        let activity = match &self.planned {
+            Some(planned) => format!("next: {planned}"),
+            None if is_control => CONTROL.to_owned(),
+            None if trial.is_some() => describe_all(&[], cluster),
+            None => "checking the run".to_owned(),
+        };
+        hunt.show(Some(activity));
+        Some(plan::with_faults(&self.run.plan.scenario, &trial?))
+    }
+
+    fn hear_injected(&mut self) {
+        self.hunt.borrow_mut().show(self.planned.take());
+    }
 }
 
 impl Hunt<'_> {
@@ -186,7 +218,7 @@ impl Hunt<'_> {
     }
 
     /// Answers a run that `began` then, and whose system is steady.
-    fn next_trial(&mut self, run: &mut Run, status: &Status, began: Instant) -> Option<Scenario> {
+    fn next_trial(&mut self, run: &mut Run, status: &Status, began: Instant) -> Option<Vec<Fault>> {
         let is_first = self.search.ready_s.is_none();
         if run.start.is_zero() {
             run.start = began.elapsed();
@@ -201,11 +233,7 @@ impl Hunt<'_> {
                 format_duration(self.args.time_limit)
             ));
         }
-        let text = trial.as_deref().map(|trial| describe_all(trial, &self.search.planner.known.base.cluster));
-        let control =
-            matches!(run.purpose, Purpose::Control(..) | Purpose::ExitControl(_)).then(|| CONTROL.to_owned());
-        self.show(Some(control.or(text).unwrap_or("checking the run".to_owned())));
-        Some(plan::with_faults(&run.plan.scenario, &trial?))
+        trial
     }
 
     /// Takes note of a run. Returns whether the search goes on.

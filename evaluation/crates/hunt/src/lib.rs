@@ -26,6 +26,7 @@ mod pool;
 mod properties;
 mod reduce;
 mod replay;
+mod scratch;
 mod search;
 mod shard;
 mod strategy;

@@ -15,7 +15,6 @@ use loadgen_console::signals::Stops;
 use loadgen_record::file;
 use loadgen_run::search::Status;
 use loadgen_scenario::Scenario;
-use tempfile::TempDir;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::UnixStream,
@@ -26,6 +25,7 @@ use crate::{
     attempt::Message,
     error::{Result, at},
     outcome::Outcome,
+    scratch::{self, Scratch},
 };
 
 pub(crate) const STOPPED: &str = "stopped by the user";
@@ -39,7 +39,7 @@ pub(crate) struct Judged {
     pub(crate) outcome: Outcome,
     /// From its start to its verdict.
     pub(crate) took: Duration,
-    scratch: TempDir,
+    scratch: Scratch,
 }
 
 impl Judged {
@@ -87,8 +87,14 @@ pub(crate) fn copy_run(folder: &Path) -> Result<PathBuf> {
     Ok(to)
 }
 
-/// Chooses the next trial of a run, as a scenario that has no other faults. `None` ends the run.
-pub(crate) type Chooser<'a> = &'a mut dyn FnMut(Status) -> Option<Scenario>;
+/// Chooses the trials of a run.
+pub(crate) trait Chooser {
+    /// The next one, as a scenario that has no other faults. `None` ends the run.
+    fn next_trial(&mut self, status: Status) -> Option<Scenario>;
+
+    /// Its first fault has been injected.
+    fn hear_injected(&mut self);
+}
 
 /// Starts the runs of a hunt.
 pub(crate) struct Pool {
@@ -122,6 +128,7 @@ impl Pool {
     pub(crate) fn new(args: &RunArgs) -> Result<Self> {
         let out = &args.output;
         fs::create_dir_all(out).map_err(at(out))?;
+        scratch::remove_abandoned(out);
         Ok(Self {
             out: out.to_owned(),
             name: args.name(),
@@ -176,7 +183,7 @@ impl Pool {
     }
 
     /// Answers the messages of a run. Its exit tells why they have ended, so this never completes.
-    async fn serve<T>(&self, socket: UnixStream, mut chooser: Option<Chooser<'_>>) -> T {
+    async fn serve<T>(&self, socket: UnixStream, mut chooser: Option<&mut dyn Chooser>) -> T {
         let mut lines = BufReader::new(socket).lines();
         while let Some(message) =
             lines.next_line().await.ok().flatten().and_then(|line| serde_json::from_str(&line).ok())
@@ -191,10 +198,11 @@ impl Pool {
                         loadgen_console::aside(evaluation_run::escape::lines(&line));
                     }
                 }
+                Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
                 Message::Steady(status) => {
                     let trial = chooser
                         .as_mut()
-                        .and_then(|choose| choose(*status))
+                        .and_then(|chooser| chooser.next_trial(*status))
                         .map(|trial| trial.to_redacted_toml());
                     let _ =
                         lines.get_mut().write_all(format!("{}\n", serde_json::json!(trial)).as_bytes()).await;
@@ -210,9 +218,9 @@ impl Pool {
         &self,
         scenario: &Scenario,
         has_raised_rate: bool,
-        chooser: Option<Chooser<'_>>,
+        chooser: Option<&mut dyn Chooser>,
     ) -> Result<Option<Judged>> {
-        let scratch = TempDir::with_prefix_in(".hunt", &self.out).map_err(at(&self.out))?;
+        let scratch = Scratch::new(&self.out).map_err(at(&self.out))?;
         let file = scratch.path().join(format!("{}.toml", self.name));
         fs::write(&file, scenario.to_redacted_toml()).map_err(at(&file))?;
         let mut command = child::this_program();

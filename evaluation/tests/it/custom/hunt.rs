@@ -33,6 +33,28 @@ fn an_outage_is_no_finding_and_leaves_no_run() {
 }
 
 #[test]
+fn a_killed_hunt_leaves_no_folder_and_the_next_one_removes_what_a_killed_machine_has_left() {
+    let Some(project) = project() else { return };
+    let folders = || fs::read_dir(project.path().join("reports")).into_iter().flatten().count();
+    let mut command = project.command(&["hunt", "scenario.toml", "--only=kill", "--jobs=1"]);
+    let mut killed = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    wait_until("a node runs", || !processes(project.path(), |line| line.contains("serve\0")).is_empty());
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    wait_until("the folder is gone", || folders() == 0);
+    project.wait_until_nothing_is_left();
+
+    let [left, in_use, kept] =
+        [".hunt1", ".hunt2", ".hunt3"].map(|name| project.path().join("reports").join(name));
+    [&left, &in_use, &kept].map(fs::create_dir).into_iter().for_each(Result::unwrap);
+    fs::write(left.join("hunt.lock"), "").unwrap();
+    let lock = fs::File::create(in_use.join("hunt.lock")).unwrap();
+    lock.lock().unwrap();
+    hunt(&project, &["--time-limit=0s"]);
+    assert_eq!([left, in_use, kept].map(|folder| folder.exists()), [false, true, true]);
+}
+
+#[test]
 fn a_run_ends_as_soon_as_its_history_has_an_anomaly() {
     let Some(project) = project() else { return };
     let (code, summary) = hunt(&project, &["--set=vars.defect=forget", "--duration=2m", "--shrink-limit=0s"]);

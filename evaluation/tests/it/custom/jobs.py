@@ -24,6 +24,8 @@ class Handler(BaseHTTPRequestHandler):
         empty_at = time.time() + (1e6 if is_restart and "worker" in defect else 1)
         with open(queue, "a") as jobs:
             print(empty_at, file=jobs)
+        if defect == "slow":
+            time.sleep(1)
         number = next(orders)
         is_broken = is_restart and ("order" in defect or (defect == "fifth" and number % 5 == 0))
         self.answer(503 if is_broken or defect == "always" or (defect == "quota" and number > 70) else 201)

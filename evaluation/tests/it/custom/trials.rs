@@ -65,6 +65,17 @@ fn a_health_check_hides_no_request_that_stops_working_or_never_works() {
 }
 
 #[test]
+fn a_hunt_of_a_slow_system_names_the_keys_for_rate_and_timeout() {
+    let Some(project) = project() else { return };
+    let options = ["--set=vars.defect=slow", "--set=load.timeout=500ms", "--time-limit=1s", IMPATIENT];
+    let (code, text) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
+    assert!(
+        code == 3 && text.contains("raise load.timeout from 500ms") && text.contains("load.stages"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_node_that_has_exited_for_good_ends_the_trials_and_hides_no_invariant() {
     let Some(project) = project() else { return };
     let down = "--set=check.up={ when = 'always', every = '1h', command = ['python3', '-Sc', \

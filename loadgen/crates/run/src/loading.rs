@@ -124,7 +124,7 @@ pub(crate) async fn load(
         injector.generators =
             Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent, has_deadlines });
         injector.calls.clone_from(&calls);
-        injector.is_searching = options.chooser().is_some();
+        injector.search = options.chooser().cloned();
         if options.has_trials() {
             let steady = Steady {
                 load: &scenario.load,

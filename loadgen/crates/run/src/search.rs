@@ -24,6 +24,9 @@ pub trait Search: Debug + Send + Sync {
     /// a little later. This may block.
     fn next_trial(&self, run: &Path, status: Status) -> Option<Vec<Fault>>;
 
+    /// A fault that it has chosen has just been injected.
+    fn hear_injected(&self) {}
+
     /// Whether the trials go on although this property is violated.
     fn tolerates(&self, property: &Property) -> bool;
 

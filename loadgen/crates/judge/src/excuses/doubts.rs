@@ -18,6 +18,8 @@ use crate::{Finding, Kind, Observations, Rule};
 /// How much of the time before a moment shows what the system was like then, s.
 const RECENT_S: f64 = 5.0;
 
+const LESS_LOAD: &str = "try a lower --rate, which is the rate in load.stages, or a longer load.timeout";
+
 /// The fault behind a doubt, if there is one, and the doubt in words.
 pub(super) type Grounds = Option<(Option<usize>, String)>;
 
@@ -104,7 +106,7 @@ pub(super) fn untraced_syncs(case: &Case) -> Grounds {
 
 pub(super) fn overloaded_system(case: &Case) -> Grounds {
     (case.state()? == State::Overloaded)
-        .then(|| (None, "it worked while the load was paused; try a lower --rate".to_owned()))
+        .then(|| (None, format!("it worked while the load was paused; {LESS_LOAD}")))
 }
 
 pub(super) fn raised_rate(case: &Case) -> Grounds {
@@ -157,5 +159,5 @@ pub(super) fn overloaded_machine(Case { run, finding }: &Case) -> Grounds {
     let latest_s = last.ended_s - RECENT_S..last.ended_s;
     ((has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
         || (is_slow && was_overloaded(run.machine, &latest_s)))
-    .then(|| (None, "this machine had no CPU time left".to_owned()))
+    .then(|| (None, format!("this machine had no CPU time left; {LESS_LOAD}")))
 }

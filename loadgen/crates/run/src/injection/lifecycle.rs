@@ -279,6 +279,9 @@ impl Injection<'_> {
         if has_failed && !is_immediate {
             return false;
         }
+        if let Some(search) = self.injector.search.as_ref().filter(|_| event == EventKind::Fault) {
+            search.hear_injected();
+        }
         let event = Event {
             event,
             fault: Some(self.number),

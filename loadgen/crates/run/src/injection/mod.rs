@@ -44,7 +44,7 @@ use self::{
     lifecycle::Injection,
     trigger::Triggers,
 };
-use crate::{calls::Calls, supervision::Supervisor};
+use crate::{calls::Calls, search::Search, supervision::Supervisor};
 
 /// A fault that has waited this long for its target has left its place in the schedule. It goes on waiting.
 const LONG_WAIT: Duration = Duration::from_secs(3);
@@ -135,8 +135,8 @@ pub(crate) struct Injector {
     first: usize,
     /// Told when a fault has failed.
     on_failure: Arc<Notify>,
-    /// Whether a search has chosen the faults, and would rather try one again than wait long.
-    pub(crate) is_searching: bool,
+    /// The search that has chosen the faults. It would rather try one again than wait long.
+    pub(crate) search: Option<Arc<dyn Search>>,
     pub(crate) calls: Option<Arc<Calls>>,
     pub(crate) generators: Option<Generators>,
 }
@@ -169,7 +169,7 @@ impl Injector {
             supervisor,
             first: 0,
             on_failure: Arc::default(),
-            is_searching: false,
+            search: None,
             calls: None,
             generators: None,
         }
@@ -195,7 +195,7 @@ impl Injector {
         Self {
             first,
             on_failure,
-            is_searching: self.is_searching,
+            search: self.search.clone(),
             calls: self.calls.clone(),
             generators: self.generators.clone(),
             ..fresh
@@ -276,7 +276,7 @@ impl Injector {
 
     /// A fault hardly waits for its call if the two before it have waited in vain, as their caller is probably stuck.
     fn with_patience(&self, number: usize, Fault { kind, trigger, .. }: &Fault) -> FaultKind {
-        let is_stuck = self.is_searching
+        let is_stuck = self.search.is_some()
             && number >= self.first + 2
             && trigger.is_some_and(|trigger| trigger.after == After::Heal)
             && (number - 2..number).all(|earlier| self.recorder.has(earlier, MISSED));

@@ -63,6 +63,17 @@ fn not_ready(mut found: Troubles) -> Troubles {
     found
 }
 
+/// Says what to change if requests time out before any fault.
+fn with_advice(mut found: Troubles, load: &Load) -> Troubles {
+    let timeout = humantime::format_duration(load.timeout);
+    for one in found.iter_mut().filter(|one| one.state == State::Unanswered) {
+        one.detail += &format!(
+            "; if the system is only slow, raise load.timeout from {timeout}, or lower the rate in load.stages"
+        );
+    }
+    found
+}
+
 /// The rate at which the load goes on after its stages.
 fn final_rate(load: &Load) -> f64 {
     let mut rates = load.stages.iter().rev().flat_map(|stage| [stage.rate_to, stage.rate_from]);
@@ -165,7 +176,8 @@ impl Trials<'_> {
         let mut written = Fault::trials(&scenario.faults);
         let mut scanned = Duration::ZERO;
         sleep_until(self.start).await;
-        self.steady.wait(&mut endpoints, None, self.limit(course), stop).await.map_err(not_ready)?;
+        let waited = self.steady.wait(&mut endpoints, None, self.limit(course), stop).await;
+        waited.map_err(|found| not_ready(with_advice(found, &scenario.load)))?;
         course.trials[0].ended_s = self.now_s();
         // The load need not reach a follower. If one hangs, the run ends, and its final reads tell.
         let mut health = Health::default();
@@ -220,7 +232,11 @@ impl Trials<'_> {
                     && self.options.chooser().is_some()
                     && next.iter().flatten().next().is_some_and(|first| first.at.is_zero());
                 let waited = self.steady.wait(&mut endpoints, confidence, self.limit(course), stop).await;
-                waited.map_err(|found| if is_start { not_ready(found) } else { found })?;
+                waited
+                    .map_err(|found| {
+                        if course.trials.len() == 1 { with_advice(found, &scenario.load) } else { found }
+                    })
+                    .map_err(|found| if is_start { not_ready(found) } else { found })?;
             }
             let Some(faults) = next else {
                 self.steady.drain(self.recovery(), stop).await;

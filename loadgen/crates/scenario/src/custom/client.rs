@@ -148,6 +148,7 @@ impl Client {
         keys: &ClientKeys,
         ports: &[(String, Option<u16>)],
         model: Model,
+        has_workload: bool,
     ) -> Result<Self, Invalid> {
         keys.secrets().iter().try_for_each(super::secrets::check_names)?;
         let settings = HttpSettings::read(keys)?;
@@ -172,7 +173,13 @@ impl Client {
                 if let Some(item) = of_program {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
-                let (mut requests, is_named) = requests(&http, ports, &settings, model)?;
+                let (mut requests, mut is_named) = requests(&http, ports, &settings, model)?;
+                if let Some(lone) =
+                    lone_request(&requests).filter(|_| !has_workload && keys.flows().is_none())
+                {
+                    requests.entry(lone).and_modify(|request| _ = request.weight.get_or_insert(1));
+                    is_named = true;
+                }
                 flows = keys
                     .flows()
                     .map(|table| flow::read(&table, &requests, &settings.data))
@@ -233,6 +240,12 @@ impl Client {
         Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named, flows })
     }
 
+    /// See [`lone_request`].
+    pub(super) fn lone_request(&self) -> Option<&'static str> {
+        let Driving::Http(requests) = &self.driving else { return None };
+        lone_request(requests).filter(|_| self.flows.is_empty())
+    }
+
     /// Whether a flow must end within some time of the last heal.
     #[doc(hidden)]
     pub fn has_deadlines(&self) -> bool {
@@ -290,6 +303,14 @@ fn operations(table: &Item) -> Result<NamedRequests, Invalid> {
 /// Whether the run itself sends this request. A weight makes it part of the load instead.
 fn is_of_the_run(name: &str, request: &Request) -> bool {
     matches!(name, "setup" | "status") && request.weight.is_none()
+}
+
+/// `read` or `write`, if the load has no other request. No workload can check that, so the name is the user's own.
+fn lone_request(requests: &BTreeMap<&'static str, Request>) -> Option<&'static str> {
+    let mut load = requests.iter().filter(|(name, request)| !is_of_the_run(name, request));
+    load.next()
+        .map(|(name, _)| *name)
+        .filter(|name| matches!(*name, "read" | "write") && load.next().is_none())
 }
 
 /// Reads `[client.http]`, and tells whether its requests have the user's own names.

@@ -81,6 +81,14 @@ fn the_rarest_of_many_names_are_only_reported_together_if_other_is_named() {
 }
 
 #[test]
+fn one_request_may_have_the_name_of_a_standard_operation() {
+    let is_named = |tables: &str| parse(tables).unwrap().cluster.custom.unwrap().client.named.is_some();
+    assert!(is_named("client.http.write.request = 'PUT /'"));
+    assert!(is_named("client.http = { read.request = 'GET /', setup.request = 'POST /' }"));
+    assert!(!is_named("workload.name = 'load'\nload.mix.read = 1\nclient.http.read.request = 'GET /'"));
+}
+
+#[test]
 fn mistakes_in_requests_are_named() {
     for (tables, why) in [
         ("client.http.'a b'.request = 'GET /'", "is not a valid name"),
@@ -88,7 +96,7 @@ fn mistakes_in_requests_are_named() {
         ("client.http.a = { request = 'GET /', weight = 0 }", "has no request for the load"),
         ("client.http.a = { request = 'GET /', headers = { a = '', A = '' } }", "is the same header as a"),
         ("client.http.a = { request = 'GET /', save.env = 'body' }", "there already is a placeholder env"),
-        ("client.http.read.request = 'GET /'", "workload: missing"),
+        ("client.http = { read.request = 'GET /', write.request = 'PUT /' }", "\"load\" only sends them"),
         ("workload.name = 'set'\nclient.http.reed.request = 'GET /'", "perhaps read was meant"),
         ("workload.name = 'set'\nclient.http.feeds.request = 'GET /'", "the workload set sends no others"),
     ] {

@@ -66,6 +66,9 @@ pub(crate) const NEEDS_STATUS: &str = "client.status = true, or a template clien
 /// The tables that are written as they were read.
 const VERBATIM: [&str; 8] = ["node", "client", "workload", "vars", "check", "logs", "database", "rule"];
 
+const NEEDS_WORKLOAD: &str = "[workload] with a name, because the client performs standard operations such as read and write: \
+                              \"cas-register\" or another workload checks them, and \"load\" only sends them";
+
 /// The description of a system under test. Running it starts the programs that it names.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
@@ -270,14 +273,22 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         root.need("client", "[client] with command or http")?;
         None
     };
-    let mut client = Client::read(&client, &node.ports, workload.model)?;
+    let has_workload = verbatim.contains_key("workload");
+    let mut client = Client::read(&client, &node.ports, workload.model, has_workload)?;
+    // The stored scenario has `[workload]`, so a weight has to tell such a request from the standard operation.
+    if let Some(lone) = client.lone_request().filter(|_| !has_workload)
+        && let Some(Value::Table(request)) =
+            verbatim.get_mut("client").and_then(|client| client.get_mut("http")?.get_mut(lone))
+    {
+        request.entry("weight").or_insert(1.into());
+    }
     if let Some((named, spared)) = client.named.as_mut().zip(beside_other).filter(|_| client.flows.is_empty())
     {
         legacy::group_rarest(named, &spared);
     }
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.
     if client.named.is_none() {
-        let item = root.need("workload", "[workload] with a name, such as \"cas-register\"")?;
+        let item = root.need("workload", NEEDS_WORKLOAD)?;
         workload = Workload::read(&WorkloadKeys::of(&item)?, None)?;
     }
     if let Some(Value::Table(mut table)) = verbatim.remove("workload") {
