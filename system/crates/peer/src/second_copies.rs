@@ -9,11 +9,11 @@ use std::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
-use veil_directory::{Refusal, extension::dump::Restores};
-use veil_types::{ImageId, RequestId, UserName};
+use veil_directory::Refusal;
+use veil_types::{ImageId, UserName};
 use veil_user::{KeptCopy, LoggedIn, UserError, removed};
 
-use crate::{Library, about_file, library::trash::Trash};
+use crate::{Library, about_file, library::trash::Trash, reconcile::deletions::Deletions};
 
 /// How long an undeletion waits for the next file to be offered. A keeper looks for changes every few seconds.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -24,8 +24,11 @@ const AT_A_TIME: usize = 16;
 /// Why an undeletion has not brought all photos back.
 #[derive(Debug, thiserror::Error)]
 pub enum UndeleteError {
-    /// Nothing was undeleted, because only this user has a file, and may no longer send it.
-    #[error("{0} is no longer your keeper, so nothing was undeleted: run `veil keepers add {0}` first")]
+    /// Some were not undeleted, because only this user has their files, and may no longer send them.
+    #[error(
+        "{0} is no longer your keeper, so the images that only they have are not undeleted; any others are. Run `veil keepers add {0}`, \
+         and repeat the command"
+    )]
     FormerKeeper(UserName),
     /// These are listed again, but may have no intact file.
     #[error(
@@ -46,9 +49,7 @@ pub enum UndeleteError {
 
 /// Undeletes images, and waits until each has a file here or at a peer that offers it.
 pub async fn undelete(me: &LoggedIn, copies: &[&KeptCopy]) -> Result<(), UndeleteError> {
-    if let Some(copy) = copies.iter().find(|copy| !copy.is_keeper) {
-        return Err(UndeleteError::FormerKeeper(copy.keeper.clone()));
-    }
+    let (copies, with_former): (Vec<&KeptCopy>, _) = copies.iter().partition(|copy| copy.is_keeper);
     let library = Library::location(&me.home, &me.user)?;
     let (here, mut awaited) = (library.files().unwrap_or_default(), BTreeMap::new());
     for copy in copies {
@@ -73,7 +74,7 @@ pub async fn undelete(me: &LoggedIn, copies: &[&KeptCopy]) -> Result<(), Undelet
             deadline = Instant::now() + PATIENCE;
         }
     }
-    Ok(())
+    with_former.first().map_or(Ok(()), |copy| Err(UndeleteError::FormerKeeper(copy.keeper.clone())))
 }
 
 /// What became of the copies of an owner's images.
@@ -83,7 +84,7 @@ pub struct Erased {
     pub count: usize,
     /// The images that remain because they are not deleted.
     pub listed: Vec<ImageId>,
-    /// Those that remain because a restore may have lost them, or because the cluster was not asked.
+    /// Those that remain because the cluster may have lost them, or because the cluster was not asked.
     pub in_doubt: Vec<ImageId>,
     /// Why it was not.
     pub unanswered: Option<ClientError>,
@@ -92,32 +93,44 @@ pub struct Erased {
 /// Erases all that this device holds of an owner's deleted images, whether or not its peer has learned of the deletion.
 pub async fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<Erased, UserError> {
     let library = Library::of(&me.home, &me.user)?;
-    let (recorded, damaged) = (library.recorded(), library.damaged_files());
-    // A file that is too damaged to name its owner is of no use to anybody once its image is deleted.
-    let files = library.all_files()?.into_iter().chain(damaged.iter().cloned());
-    let files = files
-        .filter(|(image, path)| about_file(path).map_or(recorded.contains(image), |(_, own)| own == *owner));
-    let files = BTreeSet::from_iter(files.map(|(image, _)| image));
-    let trash = Trash::of(&library).files;
+    let (recorded, damaged, trash) = (library.recorded(), library.damaged_files(), Trash::of(&library).files);
+    let (mut files, mut remnants) = (BTreeSet::new(), BTreeSet::from_iter(library.all_begun().into_keys()));
+    for (image, path) in &damaged {
+        match about_file(path) {
+            Some((_, own)) => files.extend((own == *owner).then_some(*image)),
+            None => remnants.extend([*image]),
+        }
+    }
+    for (image, path) in library.all_files()? {
+        remnants.remove(&image);
+        if about_file(&path).map_or(recorded.contains(&image), |(_, own)| own == *owner) {
+            files.insert(image);
+        }
+    }
+    // A remnant names no owner, and is of no use to anybody once its image is gone.
+    remnants.retain(|image| !trash.contains_key(image));
     let trashed =
         BTreeSet::from_iter(trash.iter().filter(|(_, file)| file.owner == *owner).map(|(image, _)| *image));
-    let held = if *owner == me.user { trashed.clone() } else { &files | &trashed };
+    let (held, remnants) =
+        if *owner == me.user { (trashed.clone(), BTreeSet::new()) } else { (&files | &trashed, remnants) };
 
     let mut erased = Erased::default();
-    let deleted = match look_up(me, &held).await {
-        Ok((listed, deleted)) => {
-            erased.listed = Vec::from_iter(listed.iter().copied());
-            &deleted | &(&trashed - &listed)
+    let (listed, deleted) = match look_up(me, &library, &(&held | &remnants)).await {
+        Ok((listed, proven)) => {
+            let deleted = &proven | &(&(&trashed | &remnants) - &listed);
+            (&listed & &held, deleted)
         }
         Err(error) => {
             erased.unanswered = Some(error);
-            trashed
+            (BTreeSet::new(), trashed)
         }
     };
-    erased.in_doubt = Vec::from_iter(
-        held.difference(&deleted).filter(|image| erased.listed.binary_search(image).is_err()).copied(),
-    );
+    erased.in_doubt = Vec::from_iter(&(&held - &deleted) - &listed);
+    erased.listed = Vec::from_iter(listed);
     library.delete(&Vec::from_iter(deleted.iter().copied()))?;
+    for image in library.all_begun().into_keys().filter(|image| deleted.contains(image)) {
+        library.discard_begun(image)?;
+    }
     let damaged = damaged.into_iter().filter(|(image, _)| deleted.contains(image)).map(|(_, path)| path);
     for path in damaged.chain(deleted.iter().map(|image| library.manifest_file(*image))) {
         removed(&path, |path| fs::remove_file(path))?;
@@ -125,9 +138,10 @@ pub async fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<Erased, Us
     Ok(Erased { count: deleted.len(), ..erased })
 }
 
-/// Those of these images that the directory lists, and those that it lacks although no restore can have lost them.
+/// Those of these images that the directory lists, and those that are proven to be deleted.
 async fn look_up(
     me: &LoggedIn,
+    library: &Library,
     images: &BTreeSet<ImageId>,
 ) -> Result<(BTreeSet<ImageId>, BTreeSet<ImageId>), ClientError> {
     let answers = stream::iter(images.iter().copied()).map(|image| async move {
@@ -141,15 +155,12 @@ async fn look_up(
     });
     let listed: Vec<_> = answers.buffer_unordered(AT_A_TIME).try_collect().await?;
     let listed = BTreeSet::from_iter(listed.into_iter().flatten());
-    let mut deleted = images - &listed;
-    if !deleted.is_empty() {
-        let restores = match me.client.query(Restores).timeout(me.timeout).await {
-            Err(error) if error.needs_upgrade() => Vec::new(),
-            restores => restores?,
-        };
-        deleted.retain(|image| !restores.iter().any(|one| one.may_have_lost(RequestId(image.0).unix_ms())));
+    let unknown = images - &listed;
+    if unknown.is_empty() {
+        return Ok((listed, unknown));
     }
-    Ok((listed, deleted))
+    let proven = Deletions::of(library).proven(me, &listed, &unknown).await?;
+    Ok((listed, proven))
 }
 
 /// For how many of the chosen images this device holds the second copy, by owner. Those in the trash count too.

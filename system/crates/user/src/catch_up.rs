@@ -40,6 +40,8 @@ const RECEIPT: Duration = Duration::from_secs(5);
 /// How long a restore is mentioned to a device that may not have been there, milliseconds.
 const NEWS_MS: u64 = 30 * 24 * 3_600_000;
 const REGISTERED: &str = "registered again, and private until you share again";
+/// A keeper that was offline has missed moves between albums.
+const CHECK_ALBUM: &str = " (first check that you had not moved any out of this album)";
 const ADVICE: &str = "other changes since then are lost, including a new password or recovery code. Newer photos that only \
                       a keeper has return when both peers are online. Log in on your other devices too, and check who can see your photos";
 
@@ -258,7 +260,8 @@ impl LoggedIn {
                 None => {
                     journal.store_receipt(&receipt)?;
                     let hint = if copy.is_keeper { "" } else { ", whom you have to add as a keeper again" };
-                    format!("found with {}{hint}, {REGISTERED}", copy.keeper)
+                    let check = split_title(&receipt.title).0.map_or("", |_| CHECK_ALBUM);
+                    format!("found with {}{hint}, {REGISTERED}{check}", copy.keeper)
                 }
             };
             report.add_photo(heading, &receipt.title);

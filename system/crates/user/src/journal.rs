@@ -59,6 +59,8 @@ pub(crate) enum Noted {
     Ineffective(Box<Change>),
     /// The image that was just withdrawn had this title.
     LastTitle(ImageId, String),
+    /// Other devices were locked out, so the list of devices no longer shows who else may have changed something.
+    LockedOut,
 }
 
 /// How far a device has dealt with restores.
@@ -191,7 +193,7 @@ impl Journal {
         Ok(bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
     }
 
-    /// The titles that images had when this device deleted them, unless it has undeleted them since.
+    /// The titles that images had when this device deleted them, unless it has undeleted them or locked out a device since.
     pub(crate) fn last_titles(&self) -> Result<BTreeMap<ImageId, String>, FileError> {
         let mut titles = BTreeMap::new();
         for Entry { change, .. } in self.changes()? {
@@ -202,6 +204,10 @@ impl Journal {
                 }
                 Noted::Base(change) if let Change::Withdraw(Withdraw { image, .. }) = *change => {
                     titles.remove(&image)
+                }
+                Noted::LockedOut => {
+                    titles.clear();
+                    None
                 }
                 _ => None,
             };

@@ -107,7 +107,7 @@ pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteA
         |copy: &&&KeptCopy| !copy.has_last_title && split_title(&copy.undelete.receipt.title).0.is_some();
     if let count @ 1.. = chosen.iter().filter(has_left).count() {
         complain(format_args!(
-            "{} in no album now, because this device does not know where they were when they were deleted; `veil album add` moves them",
+            "in no album now: {}. This device does not know the album at the time of the deletion; `veil album add` sets one",
             photos(count)
         ));
     }

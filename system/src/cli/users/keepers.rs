@@ -76,13 +76,19 @@ pub(crate) async fn run(args: KeepersArgs) -> anyhow::Result<()> {
 async fn erase(owner: &UserName, who: &UserArgs) -> anyhow::Result<()> {
     let Erased { count, listed, in_doubt, unanswered } =
         veil_peer::erase_deleted(&who.session().await?, owner).await?;
-    if !in_doubt.is_empty() {
-        let why = match unanswered {
-            Some(error) => format!("the cluster was not asked whether they are deleted ({}). Repeat the command later", with_causes(&error)),
-            None => "the cluster lacks them, but a restore may have lost them, and these may be the last copies. `veil delete ID` \
-                     erases one, and --json lists them".to_owned(),
-        };
-        complain(format_args!("warning: images of {owner} that remain here: {}; {why}", in_doubt.len()));
+    if let Some(error) = unanswered {
+        complain(format_args!(
+            "warning: only the trash was emptied, because the cluster has not said which images are deleted ({}). Other images of \
+             {owner} that remain here: {}. Repeat the command later",
+            with_causes(&error),
+            in_doubt.len()
+        ));
+    } else if !in_doubt.is_empty() {
+        complain(format_args!(
+            "warning: images of {owner} that remain here: {}; the cluster lacks them, but nothing proves that they were deleted, and \
+             these may be the last copies. `veil delete ID` erases one, and --json lists them",
+            in_doubt.len()
+        ));
     }
     let stay = if listed.is_empty() {
         String::new()

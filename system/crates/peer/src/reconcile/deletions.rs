@@ -115,6 +115,20 @@ impl Deletions {
         Ok(unknown)
     }
 
+    /// Those of the `unknown` images that were deleted. The directory must have been asked about them before. Nothing is
+    /// recorded, because a peer may be running.
+    pub async fn proven(
+        mut self,
+        me: &LoggedIn,
+        listed: &BTreeSet<ImageId>,
+        unknown: &BTreeSet<ImageId>,
+    ) -> Result<BTreeSet<ImageId>, ClientError> {
+        if !self.seen.is_marked(&sessions(me).await?) {
+            self.seen.narrow(listed, &restores(me).await?);
+        }
+        Ok(unknown & &self.seen.images)
+    }
+
     /// Records that these images were listed, and forgets those that this directory may never have had. Only a
     /// whole list shows which those are.
     pub async fn record(
@@ -127,20 +141,11 @@ impl Deletions {
             return Ok(());
         }
         let session = me.session.token.id();
-        let sessions = me.client.sessions(me.user.clone()).await?;
-        let sessions = sessions
-            .into_iter()
-            .map(|(id, session)| (id.to_string(), me.before_renewals(session.expires_ms)))
-            .collect();
-        if !self.seen.is_marked(&sessions) {
+        if !self.seen.is_marked(&sessions(me).await?) {
             if !is_whole && !self.seen.images.is_empty() {
                 return Ok(());
             }
-            let restores = match me.client.query(Restores).await {
-                Err(error) if error.needs_upgrade() => Vec::new(),
-                restores => restores?,
-            };
-            self.seen.narrow(listed, &restores);
+            self.seen.narrow(listed, &restores(me).await?);
             // Before the renewal, which could be taken for the old mark.
             if !self.store().await {
                 return Ok(());
@@ -162,6 +167,19 @@ impl Deletions {
         let (path, text) = (self.path.clone(), self.seen.to_text());
         let stored = off_thread(move || Ok(secret::replace(&path, &text, PRIVATE)?)).await.flatten();
         stored.inspect_err(|error| veil_env::warn!("cannot record which images are kept: {error}")).is_ok()
+    }
+}
+
+/// When each of the user's sessions expires.
+async fn sessions(me: &LoggedIn) -> Result<BTreeMap<String, u64>, ClientError> {
+    let sessions = me.client.sessions(me.user.clone()).await?.into_iter();
+    Ok(sessions.map(|(id, session)| (id.to_string(), me.before_renewals(session.expires_ms))).collect())
+}
+
+async fn restores(me: &LoggedIn) -> Result<Vec<Restored>, ClientError> {
+    match me.client.query(Restores).await {
+        Err(error) if error.needs_upgrade() => Ok(Vec::new()),
+        restores => restores,
     }
 }
 

@@ -3,7 +3,7 @@
 //! [`observe`] reports what the peer should have, [`plan`] compares that with what it has, and this module acts on the
 //! difference. Slow actions run beside the loop.
 
-mod deletions;
+pub(crate) mod deletions;
 mod inventory;
 mod observe;
 mod plan;

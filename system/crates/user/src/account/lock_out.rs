@@ -8,7 +8,10 @@ use veil_directory::extension::{
 };
 use veil_types::UserName;
 
-use crate::{Device, LoggedIn, UserError};
+use crate::{
+    Device, LoggedIn, UserError,
+    journal::{Journal, Noted},
+};
 
 /// The id of a device as lists show it.
 pub fn short_id(device: DeviceId) -> String {
@@ -65,7 +68,11 @@ impl Device {
         new: &KeyPair,
         keep: Vec<DeviceId>,
     ) -> Result<(), ClientError> {
-        let Self { client, timeout, .. } = self;
+        let Self { client, timeout, home, .. } = self;
+        let journal = Journal::without_session(home, user);
+        if journal.exists() {
+            journal.record(Noted::LockedOut);
+        }
         let request = client.request_id();
         match client
             .execute(LockOut::new(request, user.clone(), old, new, keep))

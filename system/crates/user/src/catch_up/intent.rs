@@ -83,7 +83,7 @@ impl Intent {
             Noted::Extension(ExtensionCommand::MovePhotos(moved)) => {
                 self.albums.extend(moved.images.iter().map(|image| (*image, moved.album.clone())));
             }
-            Noted::Extension(_) | Noted::LastTitle(..) => {}
+            Noted::Extension(_) | Noted::LastTitle(..) | Noted::LockedOut => {}
             Noted::Ineffective(change) => match *change {
                 Change::SetGrant(set) => self.revoke_if_granted(set.image, UserOrGroup::User(set.viewer)),
                 Change::SetGroupGrant(set) => {

@@ -66,7 +66,7 @@ enum Keeper {
     /// It runs without `--keep-for`.
     Stopped,
     Offline,
-    /// It is offline, and has set the file aside.
+    /// It is offline, has set the file aside, and has begun to fetch it again.
     Damaged,
 }
 
@@ -116,6 +116,8 @@ struct Healing {
     code: Option<String>,
     /// The user in the home folder [`KEEPER`].
     keeper: String,
+    /// Whether the cluster has ever gone back, so that a deletion may look like a loss.
+    has_restored: bool,
 }
 
 impl Healing {
@@ -123,7 +125,8 @@ impl Healing {
         let trial = Trial::new();
         trial.join(KEEPER, KEEPER);
         trial.anna(&format!("keepers add {KEEPER}"));
-        let mut healing = Self { trial, kept: Vec::new(), code: None, keeper: KEEPER.to_owned() };
+        let mut healing =
+            Self { trial, kept: Vec::new(), code: None, keeper: KEEPER.to_owned(), has_restored: false };
         healing.start_peers();
         until("Anna is told that no backup has her account", || healing.status()["in_backup"] == false);
         healing.take(Step::User(Action::BackUp));
@@ -188,6 +191,10 @@ impl Healing {
 
     fn take(&mut self, step: Step) {
         println!("{}: {step:?}", self.trial.devices[0]);
+        self.has_restored |= matches!(
+            step,
+            Step::User(Action::Restore) | Step::MoveCluster | Step::Recover | Step::LoseHomeServer
+        );
         match step {
             Step::User(Action::Restore) | Step::MoveCluster | Step::Recover => self.restore(step),
             Step::FallBehind if self.at("cluster", "n2").exists() => self.trial.copy_folders(),

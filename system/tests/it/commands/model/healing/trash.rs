@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use super::{
-    super::{ALBUMS, Action, Promise, file},
+    super::{ALBUMS, Action, DESKTOP, Promise, file},
     Healing, KEEPER, Keeper, Step,
 };
 use crate::commands::scene::until;
@@ -94,7 +94,7 @@ impl Healing {
         if keeper == Keeper::Damaged {
             let path = self.copy(KEEPER, photo).unwrap();
             fs::write(path.with_added_extension("damaged"), "").unwrap();
-            fs::remove_file(path).unwrap();
+            fs::rename(&path, path.with_added_extension("part")).unwrap();
         }
         self.trial.take(Action::Delete { photo });
         self.kept.retain(|kept| *kept != photo);
@@ -102,8 +102,8 @@ impl Healing {
             until("the keeper offers the photo", || self.is_offered(photo));
         }
         let told = self.trial.done(KEEPER, "keepers erase anna");
-        // A restore may have lost it.
         if told["in_doubt"].to_string().contains(&id) {
+            assert!(self.has_restored, "{told}");
             let ended = self.trial.run(KEEPER, &format!("delete {id}"));
             assert_eq!(ended.code, Some(0), "{ended:?}");
             self.trial.done(KEEPER, "keepers erase anna");
@@ -151,4 +151,36 @@ fn what_the_trash_promises_is_what_happens() {
     ] {
         healing.take(step);
     }
+}
+
+#[test]
+fn a_photo_that_a_rollback_has_lost_is_not_erased() {
+    let mut healing = Healing::new();
+    let seal = Step::User(Action::Seal { album: "Trip", whom: "ben" });
+    [seal, Step::FallBehind, seal].into_iter().for_each(|step| healing.take(step));
+    healing.trial.peers.clear();
+    healing.trial.roll_back(true);
+    let told = healing.trial.done(KEEPER, "keepers erase anna");
+    assert!(told["in_doubt"][0] == *healing.trial.ids[1] && healing.copy(KEEPER, 1).is_some(), "{told}");
+}
+
+#[test]
+fn a_device_does_not_know_where_one_that_is_now_locked_out_has_moved_a_photo() {
+    let mut healing = Healing::new();
+    healing.take(Step::User(Action::Seal { album: "Trip", whom: "ben" }));
+    healing.take(Step::User(Action::PairOrLockOut));
+    let id = healing.trial.ids[0].clone();
+    let laptop = healing.trial.devices.iter().find(|home| *home != DESKTOP).unwrap().clone();
+    let delete = |home: &str| {
+        healing.trial.done(home, &format!("delete {id}"));
+        until("the keeper offers the photo", || healing.is_offered(0));
+    };
+    delete(DESKTOP);
+    healing.trial.done(&laptop, &format!("undelete {id}"));
+    healing.trial.done(&laptop, &format!("album add Private {id}"));
+    until("the keeper has it again", || healing.status()["held"] == 1);
+    delete(&laptop);
+    healing.trial.done(DESKTOP, "devices lock-out --others");
+    healing.trial.done(DESKTOP, &format!("undelete {id}"));
+    assert_eq!(healing.trial.listed(DESKTOP)[&id], file(0));
 }
