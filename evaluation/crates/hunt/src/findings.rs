@@ -18,6 +18,7 @@ const MAX_ENTRIES: usize = 200;
 const AVOID_SIMILAR: f64 = 5.0;
 /// The same for the very faults that have caused it.
 const AVOID_SAME: f64 = 15.0;
+const ANY_CAUSE: &str = "this accepts every bug with that symptom; `faults` in [[hunt.accept]] narrows it";
 
 /// The distinct findings, in the order in which they were found.
 #[derive(Debug, Default, Serialize)]
@@ -42,6 +43,8 @@ pub(crate) struct Entry {
     pub(crate) seconds: f64,
     /// Why the scenario accepts it.
     pub(crate) accepted: Option<String>,
+    /// What the hunt could not establish about it.
+    pub(crate) caveat: Option<String>,
     /// Its run directory.
     pub(crate) folder: Option<PathBuf>,
     pub(crate) smallest: Option<Smallest>,
@@ -144,7 +147,12 @@ impl Findings {
             {
                 new.extend(accepted.is_none().then(|| (index, finding.clone())));
                 let trial = outcome.trial_of(finding, faults).filter(|trial| !trial.is_empty());
+                let caveat = match finding.accepted_by(&self.accept, outcome.until(finding, faults)) {
+                    Some(accepted) => accepted.faults.is_empty().then(|| ANY_CAUSE.to_owned()),
+                    None => finding.caveat.clone(),
+                };
                 self.all.push(Entry {
+                    caveat,
                     signature: finding.signature.clone(),
                     text: finding.text.clone(),
                     harm: finding.harm,

@@ -62,6 +62,7 @@ fn finding(entry: &Entry, runs: u64, out: &Path) -> Markup {
             @if let Some(trial) = &entry.trial { li { "Trial: " (trial) } }
             li { "Signature: " code { (entry.signature) } }
             @if let Some(reason) = &entry.accepted { li { (mark("idle", "accepted")) " " (reason) } }
+            @if let Some(caveat) = &entry.caveat { li { "Note: " (caveat) } }
             @if let Some(smallest) = &entry.smallest {
                 li {
                     "The saved run has " (counted(smallest.faults.len() as u64, "fault"))

@@ -29,10 +29,11 @@ use crate::{
 
 /// How many reasons for undecided runs are listed.
 const LISTED: usize = 3;
-/// How many properties that were not reached are.
+/// How many unreached properties are listed.
 const UNREACHED: usize = 20;
-/// How many faults of a finding are.
+/// How many faults of a finding are listed.
 const FAULTS: usize = 10;
+
 /// The runs of a search, without those that shrink a finding.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Summary {
@@ -275,6 +276,7 @@ impl fmt::Display for Summary {
                 &format!("in {}, first after {:.0} s", counted(entry.runs, "run"), entry.seconds),
             )?;
             entry.accepted.iter().try_for_each(|reason| row("reason", reason))?;
+            entry.caveat.iter().try_for_each(|caveat| row("note", caveat))?;
             let Some(Smallest { scenario, faults, shrunk_from, reproduction }) = &entry.smallest else {
                 continue;
             };

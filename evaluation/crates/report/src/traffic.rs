@@ -244,5 +244,6 @@ pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
         .chain(busy)
         .chain(cut_off)
         .chain(evaluation_analysis::lasting::warnings(run))
+        .chain(evaluation_analysis::caveats::of(run))
         .collect()
 }

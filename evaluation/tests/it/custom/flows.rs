@@ -189,6 +189,22 @@ fn a_missed_deadline_is_a_violation_an_empty_list_a_failure_and_a_mistake_neithe
 }
 
 #[test]
+fn a_job_whose_state_is_unknown_at_its_deadline_is_no_pass() {
+    let project = project(
+        r#"
+        load = { clients = 100, timeout = "3s" }
+        pass.implied = []
+        [client]
+        flows.job.steps = [{ request = "poll", until = "text == 'null'", timeout = "200ms", otherwise = "violation" }]
+        http.poll.request = "GET /job/{{ client % 10 }}"
+        "#,
+    );
+    run(&project, &Server::start(None), &[])
+        .exits(3)
+        .shows("reasons", "the poll at the deadline got no response");
+}
+
+#[test]
 fn a_rule_that_never_matched_is_pointed_out_and_a_grpc_error_fails() {
     let server = Server::start(None);
     let project = project(

@@ -160,6 +160,7 @@ async fn answer(request: Request<Incoming>, seen: Seen) -> Result<Response<Full<
         "/grpc" => (response.header("grpc-status", "5"), Vec::new()),
         "/echo" => (response.status(400), echo.into()),
         "/silent" if count % 5 == 0 => std::future::pending().await,
+        "/job/0" => std::future::pending().await,
         _ => (response, b"null".to_vec()),
     };
     Ok(response.body(body.into()).unwrap())

@@ -37,19 +37,11 @@ pub(crate) async fn launch(
 pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions {
     let RunOptions { scenario, program, retention, .. } = options;
     let cluster = &scenario.cluster;
-    let mut links = scenario.link_needs(|target| *target != Target::Peer && !target.is_database());
-    if cluster.distance.round_trips().next().is_some() {
-        links = links.max(LinkNeeds::Shapes);
-    }
+    let links = scenario.node_link_needs();
     let (faulty_disks, mut faulty_services) = scenario.faulty_disks();
     if faulty_disks && options.chooser().is_some() {
         let targets = loadgen_scenario::Inventory::new(cluster).named_targets().map(<[String]>::to_vec);
         faulty_services = targets.unwrap_or_else(|| vec!["*".to_owned()]);
-    }
-    // A power cut silences links, which takes the link proxy.
-    let cuts_power = scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Power);
-    if faulty_disks && cuts_power && scenario.system().works_behind_proxy {
-        links = links.max(LinkNeeds::Cuts);
     }
     DriverOptions {
         observes_calls: scenario.observes_calls(),

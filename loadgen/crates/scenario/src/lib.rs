@@ -49,7 +49,7 @@ pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
 pub use load::{Arrival, FlowLoad, Images, Load, Origin, SplitError, Stage};
-pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
+pub use loadgen_cluster::{Driver, Host, LinkNeeds, NodeLimits, NodePrograms, SlowDisk};
 pub use member::Member;
 pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{

@@ -103,6 +103,20 @@ impl Scenario {
         faults.map(|fault| fault.kind.properties().link_needs).max().unwrap_or(LinkNeeds::None)
     }
 
+    /// What the run will do to the links of the nodes.
+    pub fn node_link_needs(&self) -> LinkNeeds {
+        let mut links = self.link_needs(|target| *target != Target::Peer && !target.is_database());
+        if self.cluster.distance.round_trips().next().is_some() {
+            links = links.max(LinkNeeds::Shapes);
+        }
+        // A power cut silences links, which takes the link proxy.
+        let cuts_power = self.faults.iter().any(|fault| fault.kind.capability() == Capability::Power);
+        if self.faulty_disks().0 && cuts_power && self.system().works_behind_proxy {
+            links = links.max(LinkNeeds::Cuts);
+        }
+        links
+    }
+
     /// Whether the run records the calls between its members.
     pub fn observes_calls(&self) -> bool {
         self.cluster.custom.as_ref().is_some_and(|custom| custom.node.observes_calls)

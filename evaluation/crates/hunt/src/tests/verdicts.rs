@@ -44,6 +44,21 @@ fn a_finding_is_accepted_for_an_earlier_fault_unless_its_own_trial_causes_it() {
 }
 
 #[test]
+fn a_finding_says_what_the_hunt_could_not_establish() {
+    for (accept, expected) in [
+        ("", "no control"),
+        ("hunt.accept = [{ signature = 'wrong', reason = 'known' }]", "every bug with that symptom"),
+    ] {
+        let (_, summary) = play(&format!("{APPLICATION}\n{accept}"), "--only kill", |run, outcome| {
+            if !run.faults.is_empty() {
+                outcome.findings.push(Finding { caveat: Some("no control".to_owned()), ..wrong(outcome) });
+            }
+        });
+        assert!(summary.to_string().contains(expected), "{summary}");
+    }
+}
+
+#[test]
 fn no_fault_cures_a_system_that_the_last_rules_have_not_seen() {
     let cures = |tables: &str| {
         let (runs, _) = play(tables, "--time-limit 5m", correct);

@@ -178,14 +178,16 @@ impl<'a> FlowRun<'a> {
             None if count >= repeat.at_most => format!("{count} attempts"),
             None => return true,
         };
-        // Without a response, nobody knows whether the condition holds.
-        if repeat.otherwise != Otherwise::Continue && answered.status.is_some() {
+        if repeat.otherwise != Otherwise::Continue {
             let error = format!("expected {} within {bound}: {last}", repeat.until.as_written());
             let polls = json!({ "status": answered.status, "latency_s": latency_s, "fastest_s": fastest_s });
             if is_rule && let Err(error) = violations.report_with(self.op.f, &error, &polls) {
                 self.http.defect.report(format!("a violation cannot be recorded: {error}"));
             }
-            (answered.answer, answered.error) = (self.http.after_error(true), Some(error));
+            // Without a response, nobody knows whether the condition holds.
+            if answered.status.is_some() {
+                (answered.answer, answered.error) = (self.http.after_error(true), Some(error));
+            }
         }
         false
     }

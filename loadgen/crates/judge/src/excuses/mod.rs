@@ -23,7 +23,7 @@ use self::{
 pub use self::{
     incidents::{Hit, Incident, Symptom},
     limits::Circumstances,
-    starved::starvation,
+    starved::{can_detect_starvation, starvation},
 };
 use crate::{Doubt, Finding, InjectedFault, Kind, Member, Observations, Rule, Variant};
 

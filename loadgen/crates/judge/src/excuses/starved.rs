@@ -9,7 +9,7 @@ use loadgen_record::{
     limit::{Recordings, mean, was_overloaded},
     table::Rows,
 };
-use loadgen_scenario::{Driver, OutcomeKind, custom::Source};
+use loadgen_scenario::{Driver, OutcomeKind, Scenario, custom::Source};
 
 use super::DECIDING_S;
 
@@ -23,19 +23,21 @@ const SLOW_SHARE: f64 = 0.1;
 const MIN_OK_RATIO: f64 = 0.05;
 
 /// If the nodes of a run were starved, how much of the CPUs other programs used, percent.
-///
-/// In a run with faults, what a fault did could not be told from the overload, and would be excused with it.
 pub fn starvation(run: &Recordings, operations: Rows<Operation>) -> Option<f64> {
-    if !run.scenario.faults.is_empty() || !measures_the_whole_system(run) {
+    if !can_detect_starvation(run.scenario, &run.manifest.driver) {
         return None;
     }
     taken_by_others(run, &overload(run, operations)?)
 }
 
-/// Nodes that were already running, and the other services of a Compose project, look like other programs.
-fn measures_the_whole_system(run: &Recordings) -> bool {
-    let source = run.scenario.cluster.custom.as_ref().map(|custom| &custom.node.source);
-    [Driver::Process.name(), Driver::Docker.name()].contains(&run.manifest.driver.as_str())
+/// Whether a run with this driver can tell that its nodes were starved.
+///
+/// What a fault did could not be told from the overload, and would be excused with it. Nodes that were already running, and
+/// the other services of a Compose project, look like other programs.
+pub fn can_detect_starvation(scenario: &Scenario, driver: &str) -> bool {
+    let source = scenario.cluster.custom.as_ref().map(|custom| &custom.node.source);
+    scenario.faults.is_empty()
+        && [Driver::Process.name(), Driver::Docker.name()].contains(&driver)
         && !matches!(source, Some(Source::Compose { .. }))
 }
 

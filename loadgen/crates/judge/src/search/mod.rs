@@ -51,6 +51,8 @@ pub struct Found {
     pub trial: Option<usize>,
     /// The fault whose mechanism may have caused it.
     pub doubted_fault: Option<usize>,
+    /// Why its trial may not be its cause.
+    pub caveat: Option<String>,
 }
 
 impl Found {
@@ -65,6 +67,7 @@ impl Found {
         let errors = found.unsteady.as_ref().filter(|one| one.failed > 0 && one.failed < one.requests);
         let is_slowness = matches!(found.variant, Some(Variant::Slow(_)));
         Self {
+            caveat: caveat(found, scenario, is_late).map(str::to_owned),
             signature: found.signature(),
             other_signatures: found.other_signatures().iter().map(ToString::to_string).collect(),
             takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
@@ -96,6 +99,34 @@ impl Found {
         let had = |kind: &String| faults.iter().any(|fault| fault.kind.name() == kind);
         let mut alike = accept.iter().filter(|one| self.has_signature(&one.signature));
         alike.find(|one| one.faults.is_empty() || one.faults.iter().any(had))
+    }
+}
+
+/// Why the trial of a finding may not be its cause.
+fn caveat(found: &Finding, scenario: &Scenario, is_late: bool) -> Option<&'static str> {
+    let has_deadline = |name: &str| {
+        let flows = scenario.cluster.custom.iter().flat_map(|custom| custom.client.flows.values());
+        flows.flat_map(|flow| &flow.steps).any(|step| step.request == name && step.deadline().is_some())
+    };
+    match (&found.rule, &found.variant) {
+        _ if found.trial.unwrap_or(0) == 0 => None,
+        _ if is_late && scenario.cluster.is_running() => Some(
+            "nodes that were already running have no fresh copy for a control, so the load alone may be the cause",
+        ),
+        (Rule::Property(Source::Response, _), Some(Variant::Property(name)))
+            if !is_late && has_deadline(name) =>
+        {
+            Some(
+                "a request with both a deadline and an answer of type \"violation\" gets no control, so the load alone may cause \
+             a missed deadline",
+            )
+        }
+        _ if found.unsteady.as_ref().is_some_and(|one| one.failed > 0 && 2 * one.failed < one.requests) => {
+            Some(
+                "errors this rare may have begun in an earlier trial; the timeline in report.html shows when",
+            )
+        }
+        _ => None,
     }
 }
 
