@@ -159,11 +159,13 @@ pub mod record {
         statistics, untrusted, write_events, write_machine_samples, write_node_samples, write_stage_samples,
     };
 
-    pub use crate::compat::record::{
-        EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, LatencyLine, LatencyLines, LatencyLog,
-        Operation, Operations,
+    pub use crate::{
+        compat::record::{
+            EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, LatencyLine, LatencyLines,
+            LatencyLog, Operation, Operations,
+        },
+        interval, limit,
     };
-    pub use crate::{interval, limit};
 
     #[doc(hidden)]
     pub use crate::deprecated::record::{Record, foreign};
@@ -177,8 +179,11 @@ pub mod run {
         is_running, make_folder, observe, start_cluster, start_servers,
     };
 
-    pub use crate::compat::run::{Pool, RunOptions, Tally, run};
-    pub use crate::{cli, injection, live};
+    pub use crate::{
+        cli,
+        compat::run::{Pool, RunOptions, Tally, run},
+        injection, live,
+    };
 
     #[doc(hidden)]
     pub use crate::deprecated::run::Team;
@@ -193,17 +198,22 @@ pub mod scenario {
         ScenarioError, SlowDisk, SplitError, Stage, System, When, Window, history_checks,
     };
 
-    pub use crate::compat::fault::{Chaos, Fault, Target};
-    pub use crate::compat::scenario::{
-        Cluster, Combination, Experiment, Limit, Load, Metric, Pass, Scenario, ScenarioText,
+    pub use crate::{
+        compat::{
+            fault::{Chaos, Fault, Target},
+            scenario::{Cluster, Combination, Experiment, Limit, Load, Metric, Pass, Scenario, ScenarioText},
+        },
+        fault,
     };
-    pub use crate::fault;
 
     /// A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
     pub mod custom {
-        pub use loadgen_scenario::custom::{
-            Address, Answer, Client, Custom, Driving, Model, Node, Request, Response, Route, Source,
-            Template, TemplateError, Workload, render_command,
+        pub use loadgen_scenario::{
+            Custom,
+            client::{Answer, Client, Driving, Request, Response, Route},
+            node::{Address, Node, Source},
+            template::{Template, TemplateError, render_command},
+            workload::{Model, Workload},
         };
     }
 
@@ -215,8 +225,11 @@ pub mod scenario {
 pub mod workload {
     pub use loadgen_workload::{AnyOperation, Done, Names, Operation, Planned, Register, WorkloadState};
 
-    pub use crate::compat::run::{Operations, Plan};
-    pub use crate::{arrival, generator};
+    pub use crate::{
+        arrival,
+        compat::run::{Operations, Plan},
+        generator,
+    };
 
     #[doc(hidden)]
     pub use crate::deprecated::workload::{NoSuchPart, Part, Prepared, World};

@@ -6,7 +6,6 @@ mod browser;
 mod check;
 mod cli;
 mod containers;
-mod custom;
 mod dashboard;
 mod distance;
 mod existing;
@@ -25,6 +24,7 @@ mod simulated;
 mod systems;
 mod terminal;
 mod untrusted;
+mod user_systems;
 mod watching;
 
 /// Each run in containers sweeps what dead runs have left. A test that looks at such remains needs the engine for itself.

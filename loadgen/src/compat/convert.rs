@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub use loadgen_scenario::custom::OperationNames;
+pub use loadgen_scenario::client::OperationNames;
 use loadgen_scenario::{
     OperationId, OperationKind,
     legacy::{self, PLACEHOLDERS},

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use loadgen_scenario::{
-    Arrival, Comparison, Coordinator, Database, Distance, Driver, FailoverFigure, HistoryCheck, Host, Images,
-    Implied, LimitError, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind, Policy,
-    ScenarioChange, ScenarioError, SlowDisk, SplitError, Stage, System, Window, custom::Custom, legacy,
+    Arrival, Comparison, Coordinator, Custom, Database, Distance, Driver, FailoverFigure, HistoryCheck, Host,
+    Images, Implied, LimitError, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind, Policy,
+    ScenarioChange, ScenarioError, SlowDisk, SplitError, Stage, System, Window, legacy,
 };
 use loadgen_veil::settings;
 use veil_config::CoordinatorConfig;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use evaluation_check::CheckReport;
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::{limit::Stalls, properties::Property};
-use loadgen_scenario::{OperationId, custom::OperationNames};
+use loadgen_scenario::{OperationId, client::OperationNames};
 
 pub use crate::tally::Tally;
 use crate::{

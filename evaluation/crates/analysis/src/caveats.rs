@@ -27,7 +27,7 @@ pub fn of(run: &RunDirectory) -> impl Iterator<Item = String> {
 /// What the driver `process` cannot reproduce.
 fn of_processes(scenario: &Scenario) -> Option<&'static str> {
     let cluster = &scenario.cluster;
-    if cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated()) || cluster.is_running() {
+    if cluster.is_isolated() || cluster.is_running() {
         return None;
     }
     let kinds = || scenario.faults.iter().filter(|fault| fault.target.is_nodes()).map(|fault| &fault.kind);

@@ -2,7 +2,7 @@
 
 use evaluation_consistency::{Analysis, Anomaly, Diagnosis, Options, Validity};
 use evaluation_run::{RunDirectory, standard::StandardHistory};
-use loadgen_scenario::custom::{Ending, Model, ModelSpec, Workload};
+use loadgen_scenario::workload::{Ending, Model, ModelSpec, Workload};
 
 use crate::{CheckResult, Checker, Evidence, Examined};
 
@@ -113,8 +113,7 @@ pub fn drawings(run: &RunDirectory) -> Vec<String> {
 pub fn diagnosed(run: &RunDirectory) -> &[(Anomaly, Diagnosis)] {
     let recorded = &run.history.exchanges.standard;
     recorded.anomalies.get_or_init(|| {
-        let found =
-            run.scenario.cluster.custom.as_ref().and_then(|custom| analyse(recorded, &custom.workload).ok());
+        let found = run.scenario.cluster.workload().and_then(|workload| analyse(recorded, workload).ok());
         found
             .into_iter()
             .flat_map(|(analysis, diagnoses)| analysis.anomalies.into_iter().zip(diagnoses))

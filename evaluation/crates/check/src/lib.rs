@@ -29,11 +29,13 @@ use std::sync::OnceLock;
 
 use evaluation_run::{History, RunDirectory, parallel};
 use loadgen_record::{Event, Manifest, NodeReadback, NodeSample, Readback};
-use loadgen_scenario::{HistoryCheck, OperationKind, custom::Workload};
+use loadgen_scenario::{HistoryCheck, OperationKind, workload::Workload};
 
-pub use self::anomalies::{Located, anomalies};
-pub use self::consistency::{diagnosed, drawings};
 use self::histories::Histories;
+pub use self::{
+    anomalies::{Located, anomalies},
+    consistency::{diagnosed, drawings},
+};
 
 /// How many counter-examples are described. Further ones are only counted.
 const MAX_EXAMPLES: usize = 10;
@@ -173,7 +175,7 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         events: &run.events,
         samples: &run.nodes,
         histories: OnceLock::new(),
-        workload: run.scenario.cluster.custom.as_ref().map(|custom| custom.workload),
+        workload: run.scenario.cluster.workload().copied(),
     };
     let checks = match evidence.workload {
         Some(_) => run.scenario.pass.history.clone(),

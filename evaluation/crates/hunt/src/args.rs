@@ -10,7 +10,7 @@ use evaluation_experiment::search::{Progress, parse_limit};
 use loadgen_cli::RunArgs;
 use loadgen_console as console;
 use loadgen_run::live::DisplayMode;
-use loadgen_scenario::{Edit, Implied, Metric, Scenario, ScenarioChange, custom::Driving};
+use loadgen_scenario::{Edit, Implied, Metric, Scenario, ScenarioChange, client::Driving};
 
 use crate::{
     error::{HuntError, Result},
@@ -123,7 +123,7 @@ impl HuntArgs {
         base.pass.limits.retain(|limit| limit.resource().is_some());
         base.pass.implied = vec![Implied::WholeHistory];
         // A standard workload becomes slow at the rates and sizes that a hunt gives it.
-        if base.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some()) {
+        if base.cluster.has_named_requests() {
             base.pass.latency_tolerance.get_or_insert(loadgen_judge::steady::SLOWDOWN);
         }
         base.clone().settle()?;

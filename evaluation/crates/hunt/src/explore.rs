@@ -181,7 +181,7 @@ impl Hunt<'_> {
     fn next_run(&mut self, running: usize) -> Option<(Run, Scenario)> {
         self.show(None);
         let (left, known) = (self.search.left(), &self.search.planner.known);
-        let convergence = known.base.cluster.custom.as_ref().map(|custom| custom.client.timeouts.convergence);
+        let convergence = known.base.cluster.convergence();
         let overtime = OVERTIME * convergence.unwrap_or_default().max(Duration::from_secs(60))
             + plan::warmup(&known.base.load);
         if self.pool.is_interrupted.get()

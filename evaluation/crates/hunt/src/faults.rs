@@ -97,7 +97,7 @@ fn obstacle(kind: &FaultKind, inventory: &Inventory) -> Option<String> {
 
 fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {
     let has_procedure = kind.capability() == Capability::Membership
-        && cluster.custom.as_ref().is_some_and(|custom| custom.node.has_replacement());
+        && cluster.node().is_some_and(|node| node.has_replacement());
     !kind.properties().destroys_data
         || (cluster.nodes >= 3 && (SystemProperties::of(cluster.system).restores_lost_data || has_procedure))
 }

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use loadgen_scenario::{Driver, Scenario, custom::Source};
+use loadgen_scenario::{Driver, Scenario, node::Source};
 
 use evaluation_experiment::search::cpus;
 
@@ -62,9 +62,9 @@ impl Jobs {
 /// Whether two runs might see each other's data, which would look like a bug.
 fn may_share_state(scenario: &Scenario) -> bool {
     let cluster = &scenario.cluster;
-    let is_shared = cluster.custom.as_ref().is_some_and(|custom| match custom.node.source {
+    let is_shared = cluster.node().is_some_and(|node| match node.source {
         Source::Compose { .. } => true,
-        Source::Commands => !custom.node.uses_data_folder(),
+        Source::Commands => !node.uses_data_folder(),
         Source::Image(_) => false,
     });
     is_shared || cluster.is_running() || cluster.driver == Driver::Hosts || cluster.store.is_some()

@@ -15,8 +15,7 @@ use loadgen_console as console;
 use loadgen_record::{properties::Status, quantity::counted};
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
-    Arrival, Edit, OperationId, Scenario, ScenarioChange, ScenarioText,
-    custom::{Custom, Driving},
+    Arrival, Custom, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, client::Driving,
 };
 use toml::{Table, Value};
 

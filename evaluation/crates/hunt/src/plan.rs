@@ -4,7 +4,8 @@ use std::{collections::VecDeque, time::Duration};
 
 use loadgen_scenario::{
     Arrival, Edit, Fault, HuntSettings, Load, OperationKind, Scenario, ScenarioChange, Stage,
-    custom::{Ending, ModelSpec, Route, Source},
+    client::Route,
+    workload::{Ending, ModelSpec},
 };
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -46,11 +47,7 @@ impl Settings {
 
     /// Only a data store under one of Veil's workloads is driven harder than the scenario says.
     pub(crate) fn may_raise_rate(&self, base: &Scenario) -> bool {
-        let is_project = base
-            .cluster
-            .custom
-            .as_ref()
-            .is_some_and(|custom| matches!(custom.node.source, Source::Compose { .. }));
+        let is_project = base.cluster.is_compose();
         let is_store = base.checks_history() && (!is_project || base.cluster.names_leader());
         is_store && !self.has_rate && !base.cluster.is_running() && base.load.arrival != Arrival::Closed
     }
@@ -120,7 +117,7 @@ impl Plan {
             self.set_contention(settings, *contention);
         }
         let Scenario { load, cluster, .. } = &mut self.scenario;
-        let spec = cluster.custom.as_ref().map(|custom| ModelSpec::of(custom.workload.model));
+        let spec = cluster.workload().map(|workload| ModelSpec::of(workload.model));
         // Reads of a whole set are only kept rare in the default mix.
         let varies_mix =
             !settings.hunt.is_set("load.mix") && spec.is_none_or(|spec| !spec.reads_all_elements);

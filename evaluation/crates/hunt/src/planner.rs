@@ -6,7 +6,7 @@ use loadgen_judge::steady::may_cure;
 use loadgen_run::search::Status;
 use loadgen_scenario::{
     Arrival, Fault, Scenario, ScenarioError, Target,
-    custom::{Driving, Source},
+    client::Driving,
     fault::{CrashPoint, FaultKind, FileOperation},
 };
 use rand::{RngExt as _, SeedableRng as _};
@@ -127,11 +127,7 @@ impl Planner {
         let Knowledge { base, settings, .. } = &known;
         // The first run shows whether the scenario works as it is written.
         let mut queue = VecDeque::from([(Purpose::Search, Plan::new(base))]);
-        let is_shared = base
-            .cluster
-            .custom
-            .as_ref()
-            .is_some_and(|custom| custom.node.source == Source::Commands && !custom.node.is_isolated());
+        let is_shared = base.cluster.has_commands_on_shared_network();
         if is_shared
             && base.cluster.nodes > 1
             && !base.cluster.is_running()
@@ -338,9 +334,9 @@ impl Planner {
         } else {
             Duration::MAX
         };
-        let logs_in = base.cluster.custom.as_ref().is_some_and(|custom| match &custom.client.driving {
+        let logs_in = base.cluster.client().is_some_and(|client| match &client.driving {
             Driving::Http(requests) => {
-                custom.client.flows.values().any(|flow| flow.is_once)
+                client.flows.values().any(|flow| flow.is_once)
                     || requests.values().any(|one| !one.save.is_empty())
             }
             Driving::Program { .. } => false,

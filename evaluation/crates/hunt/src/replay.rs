@@ -128,7 +128,7 @@ impl Replay {
         let mut progress = args.common.progress();
         let wanted = self.finding.as_ref().map(|finding| finding.signature.clone());
         // An earlier fault may violate another rule for data.
-        let mut rules = scenario.cluster.custom.iter().flat_map(|custom| &custom.data_rules);
+        let mut rules = scenario.cluster.data_rules().iter();
         pool.keeps_going.set(rules.any(|rule| Some(rule.signature()) == wanted));
         pool.tolerated.replace(known.tolerated());
         pool.tolerated_after.replace(known.tolerated_after());

@@ -6,7 +6,7 @@ use loadgen_judge::search::control_for_exits;
 use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{
     Fault, Inventory,
-    custom::Route,
+    client::Route,
     fault::{Capability, FaultKind, Kill},
 };
 
@@ -96,7 +96,7 @@ impl Search {
         if known.is_store() && !cluster.names_leader() && cluster.nodes > 1 {
             add("aiming at the leader", "the client has no `status`");
         }
-        if cluster.custom.as_ref().is_some_and(|custom| custom.client.route == Route::Leader) {
+        if cluster.route() == Some(Route::Leader) {
             add(
                 "requests to followers",
                 "client.route is \"leader\"; set it to \"any\" if every node must answer correctly",

@@ -9,7 +9,7 @@ use evaluation_analysis::{
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::{ErrorCount, RunDirectory, escape::cell};
-use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, custom::OperationNames};
+use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, client::OperationNames};
 
 use crate::deprecated;
 

@@ -11,7 +11,7 @@ use evaluation_analysis::{
 use evaluation_run::RunDirectory;
 use loadgen_scenario::{
     OperationKind::{self, Discover, Grant, Register, Seal, View},
-    custom::OperationNames,
+    client::OperationNames,
 };
 use serde::Serialize;
 

@@ -10,8 +10,8 @@ use crate::words;
 pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
     let m = &run.manifest;
     let machine = &m.machine;
-    let users = match &run.scenario.cluster.custom {
-        Some(custom) => format!("workload {}", custom.workload.model.name()),
+    let users = match run.scenario.cluster.workload() {
+        Some(workload) => format!("workload {}", workload.model.name()),
         None => format!("{} users registered before it", m.users),
     };
     let mut facts = vec![

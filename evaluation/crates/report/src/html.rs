@@ -15,7 +15,7 @@ use loadgen_record::{
     quantity::thousands,
     statistics::Precision,
 };
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use maud::{Markup, html};
 
 use self::{checks::checks, environment::environment, failover::failovers};
@@ -304,7 +304,7 @@ fn events(run: &RunDirectory) -> Markup {
 }
 
 fn scenario(run: &RunDirectory) -> Markup {
-    let shown = loadgen_scenario::custom::outline(&run.scenario_text);
+    let shown = loadgen_scenario::secrets::outline(&run.scenario_text);
     html! {
         p.quiet {
             "As it ran, with all defaults."

@@ -2,8 +2,10 @@
 
 use evaluation_analysis::findings::Finding;
 use evaluation_run::RunDirectory;
-use loadgen_scenario::custom::DataRule;
-use loadgen_scenario::custom::{Secrets, is_secret_name};
+use loadgen_scenario::{
+    rules::DataRule,
+    secrets::{Secrets, is_secret_name},
+};
 use toml::{Table, Value};
 
 /// The keys of a fault that its recorded time and members replace.
@@ -19,7 +21,7 @@ pub(super) struct Setup {
 
 impl Setup {
     pub(super) fn of_run(run: &RunDirectory) -> Self {
-        let secrets = run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
+        let secrets = run.scenario.cluster.secrets();
         Self::of(&run.scenario.to_redacted_toml(), secrets)
     }
 
@@ -165,7 +167,7 @@ impl Setup {
 /// The `[rule]` that a finding violates.
 pub(crate) fn data_rule<'a>(run: &'a RunDirectory, finding: &Finding) -> Option<&'a DataRule> {
     let name = finding.variant.as_ref().filter(|_| finding.harm.is_some())?.name();
-    run.scenario.cluster.custom.as_ref()?.data_rules.iter().find(|rule| rule.name == name)
+    run.scenario.cluster.data_rules().iter().find(|rule| rule.name == name)
 }
 
 /// Hiding a harmless setting costs little here.

@@ -11,7 +11,7 @@ use evaluation_analysis::{
 };
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::quantity::{rate, thousands};
-use loadgen_scenario::{Limit, OperationId, custom::OperationNames};
+use loadgen_scenario::{Limit, OperationId, client::OperationNames};
 use maud::{Markup, html};
 
 use crate::words::{holds, time};

@@ -8,7 +8,7 @@ use loadgen_record::{
     quantity::{bytes, counted, thousands, time},
     traffic::{Timing, is_cut_off},
 };
-use loadgen_scenario::{OutcomeKind, custom::Driving};
+use loadgen_scenario::OutcomeKind;
 use serde::Serialize;
 
 use crate::tables::{self, Request, Table, in_order};
@@ -214,8 +214,7 @@ pub(crate) fn is_unchecked(run: Option<&RunDirectory>, assessment: &Assessment) 
 
 /// Whether a request says what its response must be like.
 fn has_expectations(run: &RunDirectory) -> bool {
-    let driving = run.scenario.cluster.custom.as_ref().map(|custom| &custom.client.driving);
-    let Some(Driving::Http(requests)) = driving else { return false };
+    let Some(requests) = run.scenario.cluster.http_requests() else { return false };
     requests.values().any(|request| request.expect != Default::default())
 }
 

@@ -13,15 +13,14 @@ use evaluation_analysis::{
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 use loadgen_judge::excuses;
-use loadgen_record::properties::{Modality, Property, Source, Status};
 pub use loadgen_record::quantity::{bytes, latency, time};
-use loadgen_record::statuses::StatusCount;
 use loadgen_record::{
+    properties::{Modality, Property, Source, Status},
     quantity::{percent, rate, thousands},
     statistics::Distribution,
+    statuses::StatusCount,
 };
-use loadgen_scenario::custom::Source::Compose;
-use loadgen_scenario::{HistoryCheck, NodeResource};
+use loadgen_scenario::{HistoryCheck, NodeResource, node::Source::Compose};
 
 /// Lists of more faults than this are folded, or left out where nothing can be folded.
 pub const MANY_FAULTS: usize = 12;
@@ -55,7 +54,7 @@ pub fn subject(run: &RunDirectory) -> String {
         let addresses: Vec<_> = m.nodes.iter().map(|node| node.client_address.as_str()).collect();
         return format!("service at {}, scenario {}", addresses.join(", "), m.scenario);
     }
-    if let Some(Compose { file, services }) = cluster.custom.as_ref().map(|custom| &custom.node.source) {
+    if let Some(Compose { file, services }) = cluster.source() {
         let (file, mut services) = (file.file_name().unwrap_or_default().display(), services.clone());
         services.dedup();
         return format!(

@@ -12,7 +12,7 @@ use loadgen_record::{
     legacy,
     problems::Symptom,
 };
-use loadgen_scenario::{custom::Secrets, fault::FaultKind};
+use loadgen_scenario::{fault::FaultKind, secrets::Secrets};
 
 use crate::{
     LogLine, RunDirectory,
@@ -99,7 +99,7 @@ fn last_lines(
         .filter(|fault| FaultKind::named(&fault.detail).is_some_and(|kind| kind.ends_process()));
     let ends = ends.map(|fault| fault.completed_s).filter(|at_s| *at_s < last_s.min(noticed_s));
     let from_s = ends.fold(last_s - SHUTDOWN_S, f64::max);
-    let secrets = run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
+    let secrets = run.scenario.cluster.secrets();
     let own = lines.into_iter().filter(|line| line.at_s >= from_s);
     Some(
         own.map(|line| LogLine { text: Secrets::hide_embedded(&secrets.redact(&line.text)), ..line })

@@ -8,7 +8,7 @@ use loadgen_record::{
     limit::Stalls,
     table::{Storage, Table},
 };
-use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationKind, OutcomeKind, client::OperationNames};
 
 use crate::{
     RunDirectory,

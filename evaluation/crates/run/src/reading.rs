@@ -11,7 +11,7 @@ use loadgen_record::{
     Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, clients::Clients, file,
     table::Storage,
 };
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 
 use crate::{
     RunDirectoryError,

@@ -10,7 +10,7 @@ use evaluation_consistency::{Anomaly, Diagnosis, Event, History, Type};
 use loadgen_record::{
     Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients,
 };
-use loadgen_scenario::{OperationKind, custom::OperationNames};
+use loadgen_scenario::{OperationKind, client::OperationNames};
 use serde_json::{Value, json};
 
 /// A user of Veil; or a node, with the client program that asked it.

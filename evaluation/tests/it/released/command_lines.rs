@@ -10,7 +10,7 @@ use std::{
 use test_support::released::{copy, releases};
 
 use super::has_python;
-use crate::custom::server::Server;
+use crate::user_systems::server::Server;
 
 /// Any verdict will do, because a busy machine can change it.
 const RUN: &str =

@@ -5,8 +5,8 @@ use loadgen_drivers::isolated;
 use loadgen_run::RunOptions;
 use loadgen_scenario::{
     Inventory, Obstacle,
-    custom::{Node, Source},
     fault::FaultKind,
+    node::{Node, Source},
 };
 
 /// Prints which faults this machine can inject into these members, and why not the others.

@@ -9,8 +9,7 @@ use clap::{
     error::{ContextKind, ContextValue},
 };
 use loadgen_scenario::{
-    Edit, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    custom::{self, Secrets, Template},
+    Edit, Scenario, ScenarioChange, ScenarioError, ScenarioText, node, secrets::Secrets, template::Template,
 };
 use percent_encoding::percent_decode_str;
 use toml::{Table, Value};
@@ -116,7 +115,7 @@ impl TypedValueParser for UrlParser {
 }
 
 fn parse_url(typed: &str) -> Result<Url, String> {
-    match custom::parse_url(typed, "http")? {
+    match node::parse_url(typed, "http")? {
         url if matches!(url.scheme(), "http" | "https") => Ok(url),
         url => Err(format!("the scheme {} is not supported; expected http or https", url.scheme())),
     }

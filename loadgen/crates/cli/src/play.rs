@@ -8,7 +8,10 @@ use loadgen_cluster::requests::Exchanged;
 use loadgen_console as console;
 use loadgen_har::{Reference, Replay};
 use loadgen_run::DryRun;
-use loadgen_scenario::custom::{Answer, Custom, Driving, Flow, NamedRequests};
+use loadgen_scenario::{
+    Custom,
+    client::{Answer, Driving, Flow, NamedRequests},
+};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

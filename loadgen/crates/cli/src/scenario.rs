@@ -6,14 +6,15 @@ use clap::Args;
 use loadgen_console as console;
 use loadgen_scenario::{
     Arrival, Driver, Edit, Experiment, HuntSettings, Load, Origin, Scenario, ScenarioChange, ScenarioError,
-    ScenarioText, Stage,
-    custom::{OperationNames, Secrets},
+    ScenarioText, Stage, client::OperationNames, secrets::Secrets,
 };
 use toml::{Table, Value};
 use veil_types::text::folded;
 
-use super::http::HttpArgs;
-use super::values::{highest, is_zero, length, mix, parse_fault, parse_set, range, time, value, weights};
+use super::{
+    http::HttpArgs,
+    values::{highest, is_zero, length, mix, parse_fault, parse_set, range, time, value, weights},
+};
 
 const HEADING: &str = "Change the scenario";
 
@@ -297,7 +298,7 @@ impl ScenarioArgs {
         for typed in &self.limits {
             change("limit", typed, "pass.limits", Edit::Add(typed.as_str().into()));
         }
-        let secrets = written.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
+        let secrets = written.cluster.secrets();
         for (key, typed) in others {
             // Errors and warnings name the option, and end up in the logs of CI.
             let is_secret = key.rsplit('.').next().is_some_and(|name| {

@@ -8,8 +8,9 @@ use loadgen_console::{self as console, signals::Stops};
 use loadgen_record::properties::Property;
 use loadgen_run::{DryRun, Redaction, RunOptions};
 use loadgen_scenario::{
-    Inventory, Scenario, ScenarioText,
-    custom::{Answer, Custom, Driving, ModelSpec, TrialStep},
+    Custom, Inventory, Scenario, ScenarioText,
+    client::{Answer, Driving},
+    workload::{ModelSpec, TrialStep},
 };
 use loadgen_workload::standard;
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Reads what is typed after an option as a value of a scenario file, which is checked later, with the scenario.
 
-use loadgen_scenario::{Edit, OperationKind, ScenarioChange, custom::OperationNames};
+use loadgen_scenario::{Edit, OperationKind, ScenarioChange, client::OperationNames};
 use toml::{Table, Value};
 use veil_types::text::{folded, keyword, quantity};
 

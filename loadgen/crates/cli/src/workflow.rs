@@ -49,7 +49,7 @@ impl Needs {
         for combination in text.with_default_stages().experiment(&[])?.combinations {
             let scenario = combination.scenario;
             let cluster = &scenario.cluster;
-            needs.namespaces |= cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated());
+            needs.namespaces |= cluster.is_isolated();
             let drawn = scenario.chaos.iter().flat_map(|chaos| chaos.faults.iter().flatten());
             for kind in scenario.faults.iter().map(|fault| &fault.kind).chain(drawn) {
                 let capability = kind.requirement();

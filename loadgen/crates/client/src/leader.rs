@@ -4,7 +4,11 @@ use std::{future::ready, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates};
-use loadgen_scenario::custom::{Address, Answer, Custom, Source};
+use loadgen_scenario::{
+    Custom,
+    client::Answer,
+    node::{Address, Source},
+};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{

@@ -17,11 +17,17 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
-use loadgen_cluster::requests::{Exchanged, StatusCount, Traffic};
-use loadgen_cluster::spec::Placement;
-use loadgen_scenario::custom::{
-    Address, AddressError, Answer, Custom, Driving, Endpoint, Flow, Function, Secrets, TemplateError,
-    Timeouts,
+use loadgen_cluster::{
+    requests::{Exchanged, StatusCount, Traffic},
+    spec::Placement,
+};
+use loadgen_scenario::{
+    Custom,
+    client::{Answer, Driving, Flow, Timeouts},
+    node::{Address, AddressError, Endpoint},
+    secrets::Secrets,
+    template::TemplateError,
+    workload::Function,
 };
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};

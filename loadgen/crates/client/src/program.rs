@@ -18,7 +18,7 @@ use loadgen_cluster::{
     launch::{Launch, Supervisor},
     sdk,
 };
-use loadgen_scenario::custom::{Answer, Custom};
+use loadgen_scenario::{Custom, client::Answer};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

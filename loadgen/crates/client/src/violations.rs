@@ -8,7 +8,7 @@ use std::{
 };
 
 use loadgen_cluster::sdk::{self, MAX_DETAIL};
-use loadgen_scenario::custom::Secrets;
+use loadgen_scenario::secrets::Secrets;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

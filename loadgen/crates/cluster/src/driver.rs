@@ -185,7 +185,7 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     /// All members with their addresses for other nodes, whether or not they are running.
     fn members(&self) -> &[Member];
 
-    /// The containers that are not nodes, with IDs from [`FIRST_SERVICE`](crate::FIRST_SERVICE) and the names of their
+    /// The containers that are not nodes, with their [numbers](crate::MemberKind::Service) and the names of their
     /// Compose services. They can be controlled like nodes, and have links.
     #[doc(hidden)]
     fn services(&self) -> Vec<(NodeId, String)> {

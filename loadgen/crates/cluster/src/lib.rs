@@ -29,8 +29,8 @@ pub use driver::{
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{
-    Driver, FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Host, LinkNeeds, MemberKind, NodeLimits, NodePrograms,
-    ProgramStage, SlowDisk, process_name,
+    Driver, FIRST_DATABASE, FIRST_PEER, Host, LinkNeeds, MemberKind, NodeLimits, NodePrograms, ProgramStage,
+    SlowDisk, process_name,
 };
 
 pub use launch::{FirstRun, Program, Server};

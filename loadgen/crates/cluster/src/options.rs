@@ -132,7 +132,7 @@ pub const FIRST_PEER: u64 = 1001;
 pub const FIRST_DATABASE: u64 = 2001;
 
 /// The number of the first Compose container that is not a node.
-pub const FIRST_SERVICE: u64 = 3001;
+const FIRST_SERVICE: u64 = 3001;
 
 /// What a number stands for in recordings, and in the released traits of drivers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -156,6 +156,22 @@ impl MemberKind {
             FIRST_PEER.. => Self::Peer,
             _ => Self::Node,
         }
+    }
+
+    /// The number of the member of this kind with this index, from 0.
+    pub const fn number(self, index: u64) -> u64 {
+        index
+            + match self {
+                Self::Node => 1,
+                Self::Peer => FIRST_PEER,
+                Self::Database => FIRST_DATABASE,
+                Self::Service => FIRST_SERVICE,
+            }
+    }
+
+    /// The numbers of the members of this kind, in order.
+    pub fn numbers(self) -> impl Iterator<Item = u64> {
+        self.number(0)..
     }
 }
 

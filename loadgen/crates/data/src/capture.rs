@@ -10,7 +10,7 @@ use std::{
 };
 
 use loadgen_cluster::requests::Write;
-use loadgen_scenario::custom::Engine;
+use loadgen_scenario::rules::Engine;
 
 use crate::{
     Result, Row,

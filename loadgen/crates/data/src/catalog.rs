@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use loadgen_scenario::custom::Engine;
+use loadgen_scenario::rules::Engine;
 
 use crate::{
     Cell, Result, Row,

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use loadgen_scenario::custom::{DataRule, Database, RuleKind};
+use loadgen_scenario::rules::{DataRule, Database, RuleKind};
 use tokio::time::{Instant, sleep};
 
 use crate::{

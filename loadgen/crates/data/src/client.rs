@@ -8,7 +8,7 @@ use std::{
 };
 
 use loadgen_cluster::exec::Stream;
-use loadgen_scenario::custom::{Database, Engine};
+use loadgen_scenario::rules::{Database, Engine};
 use parking_lot::Mutex;
 use rusqlite::{Connection, InterruptHandle, OpenFlags, types::ValueRef};
 use tokio::{

@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, path::Path};
 
 use loadgen_cluster::exec::Stream;
-use loadgen_scenario::custom::{Database, Engine, Template};
+use loadgen_scenario::{
+    rules::{Database, Engine},
+    template::Template,
+};
 use parking_lot::Mutex;
 
 use crate::{Access, Result, client::Client};

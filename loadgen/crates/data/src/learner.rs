@@ -3,7 +3,7 @@
 use std::{io, ops::Range, path::Path, time::Duration};
 
 use loadgen_record::quantity::counted;
-use loadgen_scenario::custom::{DataRule, Database, Engine, MAX_RULES};
+use loadgen_scenario::rules::{DataRule, Database, Engine, MAX_RULES};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use toml::Table;

@@ -26,7 +26,7 @@ use loadgen_cluster::{
     DriverError,
     exec::{Exec, Host, Sink},
 };
-use loadgen_scenario::custom::{Database, Template};
+use loadgen_scenario::{rules::Database, template::Template};
 
 pub use self::{
     checker::{Checker, Patience},

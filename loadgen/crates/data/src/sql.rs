@@ -1,6 +1,6 @@
 //! Writes SQL in the dialect of an engine. Every name and value is quoted here. No I/O.
 
-use loadgen_scenario::custom::Engine;
+use loadgen_scenario::rules::Engine;
 
 use crate::{
     Cell,

@@ -7,7 +7,10 @@ use std::{
 
 use loadgen_cluster::requests::Write;
 use loadgen_record::{properties::Harm, quantity::counted};
-use loadgen_scenario::custom::{DataRule, RuleKind, is_secret_name};
+use loadgen_scenario::{
+    rules::{DataRule, RuleKind},
+    secrets::is_secret_name,
+};
 
 use crate::{Cell, Row};
 

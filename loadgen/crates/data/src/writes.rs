@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::requests::Write;
-use loadgen_scenario::custom::DataRule;
+use loadgen_scenario::rules::DataRule;
 
 /// The writes so far.
 pub(crate) struct Writes {

@@ -9,7 +9,7 @@ use std::{
 use futures_util::future::{BoxFuture, join_all};
 use loadgen_cluster::{
     CallControl, ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError,
-    DriverFuture, FIRST_SERVICE, NodeLimits, NodeStates, ProgramControl, Usage,
+    DriverFuture, MemberKind, NodeLimits, NodeStates, ProgramControl, Usage,
     access::NodeAccess,
     compose::MissingPart,
     disk::FaultyDisks,
@@ -107,7 +107,7 @@ impl Cluster for ContainerCluster {
 
     fn services(&self) -> Vec<(NodeId, String)> {
         let others = self.resources.project.iter().flat_map(|project| &project.others);
-        let all = (FIRST_SERVICE..).zip(others.map(|other| other.service.clone()));
+        let all = MemberKind::Service.numbers().zip(others.map(|other| other.service.clone()));
         all.filter(|(id, _)| !self.container(*id).is_ok_and(|one| one.is_exempt.load(Ordering::SeqCst)))
             .collect()
     }

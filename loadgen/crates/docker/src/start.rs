@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::future::{join_all, try_join_all};
 use loadgen_cluster::{
-    Containers, DriverError, FIRST_SERVICE, MemberKind, NodeControl as _,
+    Containers, DriverError, MemberKind, NodeControl as _,
     compose::ComposeOptions,
     spec::{Blueprint, DriverOptions, Layout, Placement, Runtime},
 };
@@ -329,7 +329,7 @@ async fn from_compose(
         topology.placements.push(Placement::at(*id, address, ports.clone()));
         all.push((*id, format!("n{id}"), node));
     }
-    for (id, service) in (FIRST_SERVICE..).zip(&project.others) {
+    for (id, service) in MemberKind::Service.numbers().zip(&project.others) {
         all.push((id, crate::compose::label(service, &ids), service));
     }
     for (id, folder, found) in all {

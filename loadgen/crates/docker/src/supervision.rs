@@ -8,7 +8,7 @@ use std::{
 use bollard::models::ContainerState;
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    DriverError, DriverFuture, FIRST_SERVICE,
+    DriverError, DriverFuture, MemberKind,
     error::LocalError,
     supervision::{Exit, Supervision},
 };
@@ -30,8 +30,8 @@ impl ContainerCluster {
         wait_until_steady(container, self.spec(&self.nodes()[0])?.ready_timeout).await?;
         let state = container.inspect().await?.state.unwrap_or_default();
         // A job that seeds a database may fail because its data is already there.
-        if let (FIRST_SERVICE.., Some(false), Some(code @ 1..)) =
-            (container.id, state.running, state.exit_code)
+        if let (MemberKind::Service, Some(false), Some(code @ 1..)) =
+            (MemberKind::of(container.id), state.running, state.exit_code)
         {
             loadgen_console::aside(format_args!(
                 "warning: {} exited with code {code} before the load",

@@ -83,7 +83,7 @@ impl Archive {
             let mut entry: Entry = parsed.unwrap_or_default();
             match read(&mut entry) {
                 Ok(_) if timed.len() == MAX_EXCHANGES => {
-                    *left_out.entry("at the end".to_owned()).or_default() += 1
+                    *left_out.entry("at the end".to_owned()).or_default() += 1;
                 }
                 Ok((exchange, has_changed)) => {
                     let line = || format!("{} {}", exchange.method, exchange.route());

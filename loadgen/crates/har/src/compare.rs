@@ -3,7 +3,11 @@
 use std::{collections::HashMap, fmt};
 
 use loadgen_cluster::requests::Exchanged;
-use loadgen_scenario::custom::{Request, Secrets, evaluate, is_secret_name};
+use loadgen_scenario::{
+    client::Request,
+    secrets::{Secrets, is_secret_name},
+    template::evaluate,
+};
 use serde_json::{Value, json};
 use url::Url;
 

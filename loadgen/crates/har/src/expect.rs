@@ -71,7 +71,7 @@ fn flags(path: &str, json: &Value, depth: usize, all: &mut Vec<String>) {
             Value::Bool(true) if is_success_name(&name) => all.push(field),
             Value::Number(_) if is_success_name(&name) && is_yes(value) => all.push(field),
             Value::String(word) if is_success_name(&name) && is_yes(value) => {
-                all.push(format!("{field} == {}", quoted(word)))
+                all.push(format!("{field} == {}", quoted(word)));
             }
             _ if is_error_name(&name) && is_empty(value) => all.push(format!("not {field}")),
             Value::String(word)

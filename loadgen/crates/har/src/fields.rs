@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::LazyLock};
 
-use loadgen_scenario::custom::Template;
+use loadgen_scenario::template::Template;
 use percent_encoding::percent_decode_str;
 use regex_lite::Regex;
 use serde::de::IgnoredAny;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use loadgen_scenario::custom::{Template, is_secret_name};
+use loadgen_scenario::{secrets::is_secret_name, template::Template};
 use serde_json::Value;
 
 use crate::{

@@ -19,6 +19,9 @@ const NEARBY: usize = 200;
 /// How many responses to earlier polls are kept.
 const MAX_POLLS: usize = 16;
 
+/// Makes a warning from the list of requests that it concerns.
+type Wording = fn(String) -> String;
+
 /// The requests to one server.
 pub(crate) struct Recording {
     pub(crate) origin: String,
@@ -86,7 +89,7 @@ impl Archive {
         notes.extend(self.describe_left_out());
         let changed = self.changed.into_iter().filter(|(own, _)| *own == origin).map(|(_, line)| line);
         let unknown = exchanges.iter().filter(|one| one.response.is_missing).map(Exchange::route);
-        let warnings: [(BTreeSet<String>, fn(String) -> String); 3] = [
+        let warnings: [(BTreeSet<String>, Wording); 3] = [
             (orphans, |all| {
                 format!(
                     "the recording lacks the form that led to {all}, as Safari's can; record with another browser"

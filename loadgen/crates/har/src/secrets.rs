@@ -5,7 +5,10 @@ use std::{
     sync::LazyLock,
 };
 
-use loadgen_scenario::custom::{Template, css, is_secret_name};
+use loadgen_scenario::{
+    secrets::is_secret_name,
+    template::{Template, css},
+};
 use percent_encoding::percent_decode_str;
 use regex_lite::Regex;
 use serde_json::Value;

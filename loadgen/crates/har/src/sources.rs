@@ -7,7 +7,7 @@ use std::{
     rc::Rc,
 };
 
-use loadgen_scenario::custom::css;
+use loadgen_scenario::template::css;
 use serde_json::Value;
 
 use crate::{
@@ -83,10 +83,10 @@ pub(crate) fn fields(
         };
         match value {
             Value::Object(fields) => {
-                all.extend(fields.iter().map(|(key, one)| (next, key.as_str(), None, one)))
+                all.extend(fields.iter().map(|(key, one)| (next, key.as_str(), None, one)));
             }
             Value::Array(list) => {
-                all.extend(list.iter().enumerate().map(|(at, one)| (next, key, Some(at), one)))
+                all.extend(list.iter().enumerate().map(|(at, one)| (next, key, Some(at), one)));
             }
             Value::String(text) => visit(key, &expression, text),
             Value::Number(number) => visit(key, &expression, &number.to_string()),

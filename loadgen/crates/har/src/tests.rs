@@ -1,5 +1,5 @@
 use loadgen_cluster::requests::Exchanged;
-use loadgen_scenario::{Scenario, custom::Driving};
+use loadgen_scenario::{Scenario, client::Driving};
 use serde_json::{Value, json};
 
 use super::{Conversion, Reference, convert};

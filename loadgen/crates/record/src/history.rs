@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames, legacy};
+use loadgen_scenario::{OperationId, OutcomeKind, client::OperationNames, legacy};
 use serde::{Deserialize, Serialize};
 use veil_directory::MAX_GRANTS;
 use veil_types::codec;

@@ -18,7 +18,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogWriterBuilder, IntervalLogWriterError, Tag},
     },
 };
-use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, client::OperationNames};
 
 use crate::{
     LatencyLine, RecordError,

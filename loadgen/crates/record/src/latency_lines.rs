@@ -10,7 +10,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogHistogram, IntervalLogIterator, LogEntry},
     },
 };
-use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, client::OperationNames};
 
 use crate::{
     RecordError,

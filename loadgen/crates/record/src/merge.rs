@@ -9,7 +9,7 @@ use std::{
     time::SystemTime,
 };
 
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 
 use crate::{
     Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses, tasks,

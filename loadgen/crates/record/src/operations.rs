@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use loadgen_scenario::{OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OutcomeKind, client::OperationNames};
 
 use crate::{HistoryReader, HistoryRecord, Operation, RecordError};
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use csv::StringRecord;
-use loadgen_scenario::custom::Secrets;
+use loadgen_scenario::secrets::Secrets;
 use serde::de::DeserializeOwned;
 
 /// The columns that refer to the scenario or to other tables. A weak password must not break these references.

@@ -14,7 +14,6 @@ use loadgen_record::{
 };
 use loadgen_scenario::{
     Scenario,
-    custom::Source,
     fault::{Capability, FaultKind},
 };
 
@@ -83,9 +82,7 @@ impl Audit<'_> {
         let are_few = faults.len().saturating_sub(effective.len()) * IDLE_ONE_IN <= faults.len();
         let are_links_used =
             rows.iter().any(|row| row.amount.is_some() && needs(&row.kind, Capability::Network));
-        let custom = self.scenario.cluster.custom.as_ref();
-        let uses_proxy =
-            custom.is_some_and(|custom| custom.node.source == Source::Commands && !custom.node.is_isolated());
+        let uses_proxy = self.scenario.cluster.has_commands_on_shared_network();
         for row in rows.iter_mut().filter(|row| row.what == finding::IDLE) {
             let is_named = faults.get(row.fault).is_none_or(|fault| fault.target.to_string() == row.name);
             let may_be_bypassed = needs(&row.kind, Capability::Network) && !are_links_used;
@@ -134,7 +131,7 @@ impl Audit<'_> {
         }
         let nodes = || 1..=u64::from(self.scenario.cluster.nodes);
         let ids: HashMap<String, u64> = nodes().map(|id| (process_name(id), id)).collect();
-        let fails_over = self.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.fails_over);
+        let fails_over = self.scenario.cluster.fails_over();
         let mut answers = vec![0; windows.len()];
         let mut in_flight = HashMap::new();
         for record in history {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use loadgen_cluster::{Driver, DriverError, error::at_path};
 use loadgen_drivers::{clock, disks, isolated};
-use loadgen_scenario::{Cluster, Inventory, Obstacle, Scenario, custom::Source, fault::Capability};
+use loadgen_scenario::{Cluster, Inventory, Obstacle, Scenario, fault::Capability, node::Source};
 
 use crate::{RunError, RunOptions, progress::Step, redaction::Redaction, system};
 
@@ -148,7 +148,7 @@ fn machine_obstacle(capability: Capability, cluster: &Cluster) -> Option<String>
 }
 
 async fn network_obstacle(cluster: &Cluster, program: &Path) -> Option<String> {
-    let node = &cluster.custom.as_ref()?.node;
+    let node = cluster.node()?;
     match node.source {
         Source::Compose { .. } => {
             loadgen_docker::can_filter(program).await.err().map(|error| error.to_string())

@@ -8,7 +8,7 @@ use loadgen_scenario::Scenario;
 
 /// For a custom system, the commit of the repository that has its folder. Otherwise, that of this build.
 pub(crate) fn of(scenario: &Scenario) -> Option<String> {
-    scenario.cluster.custom.as_ref().map_or_else(of_this_build, |custom| of_tree(&custom.folder))
+    scenario.cluster.folder().map_or_else(of_this_build, of_tree)
 }
 
 /// The commit of this build, with `+` if the tree had changes. Releases get it at build time in `VEIL_COMMIT`. Programs

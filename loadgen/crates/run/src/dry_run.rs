@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::{
     RunError, RunOptions,
     calls::Calls,
-    system::{SystemUnderTest as _, custom::CustomSystem},
+    system::{SystemUnderTest as _, user_system::UserSystem},
 };
 
 /// For how long the calls in the background are watched after the last request.
@@ -27,7 +27,7 @@ pub struct DryRun {
     /// The times of calls are relative to this.
     pub start: Instant,
     started: SystemTime,
-    system: CustomSystem,
+    system: UserSystem,
     calls: Option<Calls>,
     folder: PathBuf,
 }
@@ -35,7 +35,7 @@ pub struct DryRun {
 impl DryRun {
     /// Starts the nodes, with their files in the output folder.
     pub async fn start(options: &RunOptions) -> Result<Self, RunError> {
-        let system = CustomSystem::start(options, &options.out).await?;
+        let system = UserSystem::start(options, &options.out).await?;
         let cluster =
             system.nodes().cluster.clone().ok_or_else(|| DriverError::new("no node was started"))?;
         let (start, started) = (Instant::now(), SystemTime::now());

@@ -7,7 +7,7 @@ use std::{
 
 use loadgen_cluster::pool::Part;
 use loadgen_record::{Counted, HistoryCount, file, merge_named};
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 
 use crate::{RunError, folder, progress::Step};
 

@@ -98,7 +98,7 @@ async fn admit(mut options: RunOptions, stop: &watch::Receiver<bool>) -> Result<
     }
     available::check(&options.scenario)?;
     let mut interrupted = stop.clone();
-    if has_chaos && options.scenario.cluster.custom.is_some() {
+    if has_chaos && !options.scenario.cluster.is_built_in() {
         tokio::select! {
             aimed = available::aim_chaos(&mut options.scenario, &options.program) => aimed?,
             _ = interrupted.wait_for(|stop| *stop) => return Err(RunError::Interrupted),

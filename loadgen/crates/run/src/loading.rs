@@ -119,8 +119,7 @@ pub(crate) async fn load(
             Some(supervisor.clone()),
         );
         let idempotent = Duplicate::default().requests(&scenario.cluster);
-        let has_deadlines =
-            scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.has_deadlines());
+        let has_deadlines = scenario.cluster.client().is_some_and(|client| client.has_deadlines());
         injector.generators =
             Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent, has_deadlines });
         injector.calls.clone_from(&calls);

@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::DriverError;
 use loadgen_record::{file, redaction};
-use loadgen_scenario::{Scenario, custom::Secrets};
+use loadgen_scenario::{Scenario, secrets::Secrets};
 
 use crate::RunError;
 
@@ -21,8 +21,7 @@ pub struct Redaction {
 impl Redaction {
     /// Begins to redact what is stored in the directory `run`.
     pub fn new(scenario: &Scenario, run: &Path) -> Self {
-        let secrets = scenario.cluster.custom.as_ref().map(|custom| custom.secrets());
-        redaction::register(run, secrets.unwrap_or_default());
+        redaction::register(run, scenario.cluster.secrets());
         Self { run: run.to_owned() }
     }
 

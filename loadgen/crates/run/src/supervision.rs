@@ -91,8 +91,7 @@ impl Supervisor {
         let cluster = cluster.filter(|cluster| cluster.supervision().is_some());
         let ids = cluster.iter().flat_map(|cluster| Topology::of(&**cluster).all());
         let members = ids.map(|id| (id, tokio::sync::Mutex::default())).collect();
-        let timeout =
-            scenario.cluster.custom.as_ref().map_or(NodeSpec::TIMEOUT, |custom| custom.node.ready_timeout());
+        let timeout = scenario.cluster.node().map_or(NodeSpec::TIMEOUT, |node| node.ready_timeout());
         Self { cluster, members, start, timeout, hits: Mutex::default(), log: Mutex::default() }
     }
 

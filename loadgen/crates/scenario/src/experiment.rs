@@ -64,7 +64,7 @@ impl Experiment {
             let only = Combination { settings: BTreeMap::new(), scenario };
             return Ok(Self { combinations: vec![only], repeat });
         }
-        let secrets = scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
+        let secrets = scenario.cluster.secrets();
         // Labels are in every report, so a secret is called by its position.
         let label = |key: &String, value: &Value| {
             let words = in_words(value);

@@ -119,7 +119,7 @@ impl ScenarioText {
         let named =
             own.get("database").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::keys);
         let root = Section::root(&source, &parsed, &["database", "rule"])?;
-        crate::custom::data::read(&root, &[], &Vec::from_iter(named.map(String::as_str)))?;
+        crate::rules::data::read(&root, &[], &Vec::from_iter(named.map(String::as_str)))?;
         Ok(self.add_tables(&format!("--rules {name}"), text.parse().unwrap_or_default()))
     }
 

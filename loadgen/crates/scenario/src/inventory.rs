@@ -8,9 +8,9 @@ use veil_types::NodeId;
 
 use crate::{
     Cluster, Fault, Member, Target,
-    custom::Source,
     fault::{BreakCall, Capability, FaultKind, NodeKind},
     member::SERVICE_PREFIX,
+    node::Source,
 };
 
 /// A separate stream of random numbers, so that the types and times of chaos do not depend on the services.
@@ -159,7 +159,7 @@ impl Inventory {
 
     /// The value of `node.targets`.
     pub fn named_targets(&self) -> Option<&[String]> {
-        self.cluster.custom.as_ref()?.node.targets.as_deref()
+        self.cluster.node()?.targets.as_deref()
     }
 
     /// Whether faults may be drawn at this member.
@@ -247,7 +247,7 @@ impl Inventory {
 mod tests {
     use std::collections::BTreeSet;
 
-    use loadgen_cluster::{FIRST_SERVICE, compose::Part};
+    use loadgen_cluster::{MemberKind, compose::Part};
 
     use super::*;
     use crate::Scenario;
@@ -263,9 +263,13 @@ mod tests {
     }
 
     fn application(scenario: &Scenario) -> Result<Inventory, UnknownService> {
-        let services = Vec::from_iter((FIRST_SERVICE..).zip(["db", "migrate", "leader"].map(str::to_owned)));
-        let missing =
-            [(1, Part::Volume), (FIRST_SERVICE + 1, Part::Process), (FIRST_SERVICE + 2, Part::Network)];
+        let services =
+            Vec::from_iter(MemberKind::Service.numbers().zip(["db", "migrate", "leader"].map(str::to_owned)));
+        let missing = [
+            (1, Part::Volume),
+            (MemberKind::Service.number(1), Part::Process),
+            (MemberKind::Service.number(2), Part::Network),
+        ];
         let missing = missing.map(|(member, part)| MissingPart { member, part, reason: format!("{part:?}") });
         Inventory::new(&scenario.cluster).with_services(&services, &missing)
     }

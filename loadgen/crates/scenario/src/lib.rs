@@ -6,7 +6,8 @@
 mod change;
 mod chaos;
 mod check;
-pub mod custom;
+pub mod client;
+mod cluster;
 mod deprecated;
 mod distance;
 mod document;
@@ -22,24 +23,29 @@ mod limit_resource;
 mod limit_text;
 mod load;
 mod member;
+pub mod node;
 mod operation;
 pub mod random;
+pub mod rules;
 pub mod schema;
+pub mod secrets;
 mod settle;
 mod shipped;
 mod system;
 mod system_properties;
 mod tables;
 mod target;
+pub mod template;
 #[cfg(test)]
 mod tests;
-
-use std::time::Duration;
+mod user_system;
+pub mod workload;
 
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
-pub use custom::legacy;
+pub use client::legacy;
+pub use cluster::Cluster;
 pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
@@ -59,6 +65,7 @@ pub use system::{
 pub use system_properties::SystemProperties;
 pub use tables::hunt::{Accepted, HuntSettings, Reproduces};
 pub use target::{After, Fault, Target, Trigger, When};
+pub use user_system::Custom;
 
 /// A complete scenario. Defaults are filled in, and every value has been checked.
 #[derive(Debug, Clone, PartialEq)]
@@ -79,7 +86,7 @@ pub struct Scenario {
 
 impl Scenario {
     /// What its operations are called.
-    pub fn operation_names(&self) -> custom::OperationNames {
+    pub fn operation_names(&self) -> client::OperationNames {
         self.cluster.operation_names()
     }
 
@@ -91,7 +98,7 @@ impl Scenario {
     /// Its operations in the order of tables: each flow followed by its steps, and then the others as the file has them.
     pub fn operations_in_order(&self) -> Vec<OperationId> {
         let names = self.operation_names();
-        let named = self.cluster.custom.as_ref().and_then(|custom| custom.client.named.as_ref());
+        let named = self.cluster.client().and_then(|client| client.named.as_ref());
         let written = named.iter().flat_map(|named| &named.written).filter_map(|name| names.exactly(name));
         let mut all = Vec::new();
         let mut built_in = OperationKind::KNOWN.map(OperationId::from);
@@ -121,57 +128,6 @@ impl Scenario {
     /// The maximum number of operations of its load.
     pub fn max_operations(&self) -> u64 {
         if self.checks_history() { Load::MAX_OPERATIONS } else { Load::MAX_UNCHECKED_OPERATIONS }
-    }
-}
-
-/// The cluster that a run starts.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Cluster {
-    /// The system that its nodes run.
-    pub system: System,
-    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
-    pub nodes: u32,
-    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
-    pub workers: u32,
-    /// How nodes are started.
-    pub driver: Driver,
-    /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
-    pub hosts: Vec<Host>,
-    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
-    pub tls: bool,
-    /// The resource limits of each node. They do not apply to processes.
-    pub limits: NodeLimits,
-    /// A node whose disk is slow, if one is.
-    pub slow_disk: Option<SlowDisk>,
-    /// How a node is chosen to seal an image.
-    pub policy: Policy,
-    /// How much longer each image occupies a sealing thread.
-    pub simulated_work: Duration,
-    /// Who assigns sealing tasks.
-    pub coordinator: Coordinator,
-    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
-    pub store: Option<Database>,
-    /// The executables of the nodes.
-    pub programs: NodePrograms,
-    /// The round trips between nodes, and to the clients.
-    pub distance: Distance,
-    /// Nodes, client and workload, if the system is [`System::Custom`].
-    pub custom: Option<Box<custom::Custom>>,
-}
-
-impl Cluster {
-    pub(crate) fn operation_names(&self) -> custom::OperationNames {
-        self.custom.as_ref().map(|custom| custom.operation_names()).unwrap_or_default()
-    }
-
-    /// Whether the scenario names nodes that are already running.
-    pub fn is_running(&self) -> bool {
-        self.custom.as_ref().is_some_and(|custom| custom.node.is_running())
-    }
-
-    /// Whether a run can tell which node leads.
-    pub fn names_leader(&self) -> bool {
-        self.custom.as_ref().is_none_or(|custom| custom.client.has_status)
     }
 }
 

@@ -5,7 +5,7 @@ use veil_types::text::{folded, normal, quantity};
 use crate::{
     Comparison, FailoverFigure, Limit, Load, Metric, OperationId, OperationKind, OutcomeKind, ResourceMetric,
     Window,
-    custom::OperationNames,
+    client::OperationNames,
     document::{duration, one_of},
 };
 

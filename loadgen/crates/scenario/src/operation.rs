@@ -120,7 +120,7 @@ impl OperationKind {
     pub const WITH_STEPS: [Self; 2] = [Self::Story, Self::Album];
 }
 
-/// An entry in a run's [table of operations](crate::custom::OperationNames). Every table begins with the built-in
+/// An entry in a run's [table of operations](crate::client::OperationNames). Every table begins with the built-in
 /// operations, and the scenario's own follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OperationId(pub u16);

@@ -3,9 +3,14 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    custom::{actions, checks, client, data, flow, form, logs, node, request, timeouts, workload},
+    client,
+    client::{flow, form, request, timeouts},
     keys::{Key, REQUIRED, Table},
+    node,
+    node::actions,
+    rules::{checks, data, logs},
     tables::{self, chaos, cluster, fault, hosts, hunt, load, pass, system},
+    workload,
 };
 
 /// A JSON Schema of scenarios, for editors. The parser checks more: ranges, units, and how keys combine.

@@ -119,7 +119,7 @@ impl Scenario {
 
     /// Whether the run records the calls between its members.
     pub fn observes_calls(&self) -> bool {
-        self.cluster.custom.as_ref().is_some_and(|custom| custom.node.observes_calls)
+        self.cluster.node().is_some_and(|node| node.observes_calls)
             || self.faults.iter().any(|fault| fault.kind.requirement() == Capability::Calls)
     }
 

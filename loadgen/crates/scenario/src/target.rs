@@ -7,9 +7,9 @@ use veil_types::{NodeId, text::folded};
 
 use crate::{
     Cluster, SystemProperties,
-    custom::Source,
     fault::{FaultKind, NodeKind},
     member::{Member, SERVICE_PREFIX},
+    node::Source,
 };
 
 /// The members into which a fault is injected. They are selected at that moment.
@@ -226,10 +226,6 @@ impl When {
 pub(crate) const MAX_FAULTS: usize = 1000;
 
 impl Cluster {
-    pub(crate) fn source(&self) -> Option<&Source> {
-        self.custom.as_ref().map(|custom| &custom.node.source)
-    }
-
     pub(crate) fn node_kind(&self) -> NodeKind {
         match self.source() {
             _ if self.is_running() => NodeKind::Running,

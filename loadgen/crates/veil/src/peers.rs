@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use loadgen_cluster::{
-    DriverError, FIRST_PEER, LinkNeeds,
+    DriverError, LinkNeeds, MemberKind,
     access::NodeAccess,
     error::at_path,
     retention::Retention,
@@ -96,7 +96,8 @@ fn listen_address(placement: &Placement) -> String {
 impl Blueprint for Peers {
     fn layout(&self) -> Layout {
         Layout {
-            nodes: (FIRST_PEER..FIRST_PEER + PROCESSES)
+            nodes: (0..PROCESSES)
+                .map(|index| MemberKind::Peer.number(index))
                 .map(|id| (id, vec![("peer".to_owned(), 0)]))
                 .collect(),
             routing: Routing::Table,

@@ -5,7 +5,8 @@ use loadgen_client::{Answered, Op, shown};
 use loadgen_record::{Outcome, Reply};
 use loadgen_scenario::{
     Load, OperationKind,
-    custom::{Answer, Draw, Function, Model, ModelSpec, NO_TOKEN, Objects, Workload},
+    client::Answer,
+    workload::{Draw, Function, Model, ModelSpec, NO_TOKEN, Objects, Workload},
 };
 use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Describes faults in words, in the same way in every format and figure.
 
 use loadgen_record::quantity::{counted, time, times};
-use loadgen_scenario::{custom::OperationNames, fault::FaultKind};
+use loadgen_scenario::{client::OperationNames, fault::FaultKind};
 
 use super::{Elect, Failover, Noise, Recover, Unavailable};
 

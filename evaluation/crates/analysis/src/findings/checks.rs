@@ -83,7 +83,7 @@ fn attribute(run: &RunDirectory, finding: &mut Violation, episodes: &[&Episode<'
     let nodes = BTreeSet::from_iter(answers.iter().map(|answer| answer.1));
     let label = |name: &str| node_label(run, name).to_owned();
     let others = Vec::from_iter(nodes.iter().copied().filter(|other| *other != node).map(label)).join(", ");
-    let fails_over = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.fails_over);
+    let fails_over = run.scenario.cluster.fails_over();
     let who = if fails_over {
         format!("a client saw the first at {at_s:.1} s")
     } else if has_culprit || others.is_empty() {

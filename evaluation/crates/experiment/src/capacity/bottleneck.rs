@@ -3,7 +3,7 @@
 use loadgen_record::{limit::LATEST_MS, quantity::time};
 use loadgen_scenario::{
     Scenario,
-    custom::{Driving, Route},
+    client::{Driving, Route},
 };
 
 use super::figures::Figures;
@@ -61,7 +61,7 @@ impl Evidence<'_> {
                 load.max_in_flight
             ));
         }
-        let client = &scenario.cluster.custom.as_ref()?.client;
+        let client = scenario.cluster.client()?;
         let Driving::Program { processes, in_flight, .. } = client.driving else { return None };
         let nodes = match client.route {
             Route::Leader => 1,

@@ -148,9 +148,7 @@ impl Runner {
             let Some(step) = self.run(self.plan.step(rate, repetition), rate, retention)? else {
                 return Ok(End::Interrupted);
             };
-            if let Some(custom) = &mut self.plan.base.cluster.custom {
-                custom.node.skip_prepare();
-            }
+            self.plan.base.cluster.skip_prepare();
             let number = self.steps.len() + 1;
             console::remark(escape::line(&format!(
                 "step {number}: {}",

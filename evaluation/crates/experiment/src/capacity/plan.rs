@@ -7,7 +7,7 @@ use loadgen_cli::StageOptions;
 use loadgen_record::quantity::thousands;
 use loadgen_scenario::{
     Arrival, Driver, Implied, Limit, Load, Metric, OutcomeKind, Scenario, Stage, When, Window,
-    custom::ModelSpec,
+    workload::ModelSpec,
 };
 
 use super::search::Range;

@@ -32,8 +32,8 @@ pub fn reply(result: anyhow::Result<impl Serialize>) -> anyhow::Result<ExitCode>
 /// The options for a run of a scenario file, which names it. With `is_prepared`, it leaves out `node.prepare`.
 pub fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<RunOptions> {
     let mut scenario = Scenario::load(file)?;
-    if let Some(custom) = scenario.cluster.custom.as_mut().filter(|_| is_prepared) {
-        custom.node.skip_prepare();
+    if is_prepared {
+        scenario.cluster.skip_prepare();
     }
     let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     Ok(RunOptions::new(scenario, name, out, std::env::current_exe()?))

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use evaluation_analysis::verdict::Verdict;
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_record::quantity::percent;
-use loadgen_scenario::{OperationId, OperationKind, Scenario, custom::OperationNames, fault::FaultKind};
+use loadgen_scenario::{OperationId, OperationKind, Scenario, client::OperationNames, fault::FaultKind};
 use veil_types::text::{folded, quantity};
 
 /// The tightest limit of most metrics. A test on real machines cannot show smaller regressions.

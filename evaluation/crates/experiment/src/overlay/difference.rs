@@ -92,7 +92,7 @@ pub fn settings(scenario: &Scenario) -> Facts {
 
 /// The same without the values of headers and bodies.
 fn shown_settings(layer: &Layer) -> Facts {
-    settings_in(&loadgen_scenario::custom::outline(&layer.run.scenario.to_redacted_toml()))
+    settings_in(&loadgen_scenario::secrets::outline(&layer.run.scenario.to_redacted_toml()))
 }
 
 fn settings_in(text: &str) -> Facts {

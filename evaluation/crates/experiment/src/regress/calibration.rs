@@ -7,7 +7,7 @@ use evaluation_analysis::inference::{noise, smallest_change};
 use evaluation_report::terminal::table;
 use loadgen_console as console;
 use loadgen_record::{formats, untrusted};
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 
 use super::JudgingArgs;
 use crate::gate::{Comparison, Limits, Metric, MetricError};

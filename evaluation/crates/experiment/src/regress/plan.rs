@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_run::describe_machine;
-use loadgen_scenario::{Driver, Edit, Scenario, ScenarioChange, ScenarioText, custom::OperationNames};
+use loadgen_scenario::{Driver, Edit, Scenario, ScenarioChange, ScenarioText, client::OperationNames};
 use toml::{Table, Value};
 
 use crate::{gate::expected, overlay::Facts};
@@ -64,7 +64,7 @@ impl RepeatedScenario {
 
     /// The folder of the user's system, without symbolic links. `None` for Veil and the built-in systems.
     pub(super) fn folder(&self) -> anyhow::Result<Option<PathBuf>> {
-        let folder = self.scenario.cluster.custom.as_ref().map(|custom| &custom.folder);
+        let folder = self.scenario.cluster.folder();
         folder.map(|folder| folder.canonicalize().with_context(|| folder.display().to_string())).transpose()
     }
 

@@ -3,10 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use loadgen_scenario::{
-    Scenario,
-    custom::{self, is_secret_name},
-};
+use loadgen_scenario::{Scenario, node, secrets::is_secret_name};
 
 use super::{build, git::Repository, plan::RepeatedScenario, same};
 use crate::gate::run_folders;
@@ -146,7 +143,7 @@ impl Versions {
         // Without a build, nothing of a checkout gets into a running service or an image.
         let is_fixed = |scenario: &Scenario| {
             scenario.cluster.custom.as_ref().is_some_and(|custom| {
-                (custom.node.is_running() || matches!(custom.node.source, custom::Source::Image(_)))
+                (custom.node.is_running() || matches!(custom.node.source, node::Source::Image(_)))
                     && matches!(custom.preparation(), Ok((None, _)))
             })
         };

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_console as console;
-use loadgen_scenario::{Scenario, custom};
+use loadgen_scenario::{Custom, Scenario, node};
 use tempfile::TempDir;
 use toml::Value;
 
@@ -115,7 +115,7 @@ impl Stage {
         self.scratch.path().join(SIDES[side]).join(format!("{}.toml", self.name))
     }
 
-    fn custom(&self, side: usize) -> anyhow::Result<&custom::Custom> {
+    fn custom(&self, side: usize) -> anyhow::Result<&Custom> {
         self.scenarios[side].cluster.custom.as_deref().context("there is no [node]")
     }
 
@@ -237,7 +237,7 @@ impl Stage {
         }
         // Docker's cache goes by content, so it is right even if a build reads nothing.
         let is_reinstalled =
-            self.installed.is_some() && self.custom(0)?.node.source == custom::Source::Commands;
+            self.installed.is_some() && self.custom(0)?.node.source == node::Source::Commands;
         let complete = self.evidence.take_if(|sides| sides[0].runs.len() == WATCHED_RUNS);
         match complete.and_then(|sides| evidence::gap(&sides, is_reinstalled)) {
             Some(gap @ Gap::Foreign { .. }) if !self.allow_same => anyhow::bail!("{gap}; {IF_INTENDED}"),
@@ -287,9 +287,9 @@ impl Stage {
             [base.preparation()?.0, head.preparation()?.0].map(|launch| launch.map(|it| it.commands));
         let is_one_folder = base.folder == head.folder;
         let is_one_image =
-            matches!(base.node.source, custom::Source::Image(_)) && base.node.source == head.node.source;
+            matches!(base.node.source, node::Source::Image(_)) && base.node.source == head.node.source;
         let is_running = base.node.is_running();
-        let has_containers = base.node.source != custom::Source::Commands;
+        let has_containers = base.node.source != node::Source::Commands;
         self.prepare(0, interrupts)?;
         if commands == [None, None] || (is_one_folder && commands[0] == commands[1]) {
             return Ok(());

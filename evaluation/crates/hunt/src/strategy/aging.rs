@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen_scenario::{Scenario, Stage, custom::ModelSpec};
+use loadgen_scenario::{Scenario, Stage, workload::ModelSpec};
 use rand::RngExt as _;
 
 use super::{Context, Knowledge, News, Proposal, Strategy, patterns};
@@ -109,7 +109,7 @@ pub(super) fn fit_to_rate(plan: &mut Plan, Knowledge { base, settings, .. }: &Kn
             load.max_in_flight.min((rate * load.timeout.as_secs_f64().min(2.0) / 2.0).max(64.0) as u32);
     }
     let reads_all =
-        cluster.custom.as_ref().is_some_and(|custom| ModelSpec::of(custom.workload.model).reads_all_elements);
+        cluster.workload().is_some_and(|workload| ModelSpec::of(workload.model).reads_all_elements);
     if reads_all && !settings.is_option("load.mix") {
         let (writes, is_write) =
             ((rate * length.as_secs_f64() / READS).clamp(100.0, 1e6) as u32, load.writes());

@@ -10,10 +10,10 @@ use clap::Parser;
 use evaluation_analysis::verdict::Verdict;
 use loadgen_cluster::compose::{MissingPart, Part};
 use loadgen_record::{
-    FIRST_SERVICE, calls::CallCount, file_operations::FileOperationCount, trials::TrialRecord,
+    MemberKind, calls::CallCount, file_operations::FileOperationCount, trials::TrialRecord,
 };
 use loadgen_run::search::{Members, Status};
-use loadgen_scenario::{After, Fault, Inventory, Scenario, Target, custom::Route, fault::DropConnections};
+use loadgen_scenario::{After, Fault, Inventory, Scenario, Target, client::Route, fault::DropConnections};
 
 use crate::{
     args::{HuntArgs, Request},
@@ -56,10 +56,13 @@ fn request(tables: &str, options: &str) -> Result<(Request, FaultArgs), String> 
 
 /// A steady system. In a project, only `db` has a volume, and the job `seed` ends after 2 s.
 fn status(trial: TrialRecord) -> Status {
-    let services = Vec::from_iter((FIRST_SERVICE..).zip(["db", "worker", "seed"].map(str::to_owned)));
-    let mut missing =
-        Vec::from([1, 2, FIRST_SERVICE + 1, FIRST_SERVICE + 2].map(|member| (member, Part::Volume)));
-    missing.extend((trial.ended_s > 2.0).then_some((FIRST_SERVICE + 2, Part::Process)));
+    let services =
+        Vec::from_iter(MemberKind::Service.numbers().zip(["db", "worker", "seed"].map(str::to_owned)));
+    let mut missing = Vec::from(
+        [1, 2, MemberKind::Service.number(1), MemberKind::Service.number(2)]
+            .map(|member| (member, Part::Volume)),
+    );
+    missing.extend((trial.ended_s > 2.0).then_some((MemberKind::Service.number(2), Part::Process)));
     let missing = missing
         .into_iter()
         .map(|(member, part)| MissingPart { member, part, reason: String::new() })

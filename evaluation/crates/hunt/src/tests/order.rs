@@ -87,7 +87,7 @@ impl Application {
         let mut search = Search::new(request, faults, inventory).unwrap();
         let mut names = self.services;
         names.sort_unstable();
-        let services = Vec::from_iter((FIRST_SERVICE..).zip(names.map(str::to_owned)));
+        let services = Vec::from_iter(MemberKind::Service.numbers().zip(names.map(str::to_owned)));
         let stateless =
             services.iter().filter(|(_, name)| name != self.services[0]).map(|(id, _)| *id).chain([1]);
         let missing =

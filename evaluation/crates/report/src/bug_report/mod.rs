@@ -119,12 +119,7 @@ fn regression_test(run: &RunDirectory, setup: &Setup) -> Option<(&'static str, S
     let (first, others) = run.scenario.faults.split_first()?;
     first.kind.crash_point().call().filter(|_| others.iter().all(|other| other == first))?;
     let option = crate::finding::quoted(&setup.redact(&setup.option(0)?));
-    let has_rules = run
-        .scenario
-        .cluster
-        .custom
-        .as_ref()
-        .is_some_and(|custom| custom.data_rules.iter().any(|rule| rule.support.is_some()));
+    let has_rules = run.scenario.cluster.data_rules().iter().any(|rule| rule.support.is_some());
     let label = if has_rules {
         "as a regression test, with your own scenario and --rules"
     } else {

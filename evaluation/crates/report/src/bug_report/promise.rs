@@ -5,7 +5,7 @@ use evaluation_run::RunDirectory;
 use loadgen_record::properties::Source;
 use loadgen_scenario::{
     HistoryCheck,
-    custom::{Model, Workload},
+    workload::{Model, Workload},
 };
 
 /// The promise that a finding breaks.
@@ -13,10 +13,8 @@ pub(super) fn of(run: &RunDirectory, finding: &Finding) -> String {
     let name = finding.variant.as_ref().map(Variant::name).unwrap_or_default();
     match &finding.rule {
         Rule::Check(check) => {
-            let custom = run.scenario.cluster.custom.as_ref().filter(|_| *check == HistoryCheck::Consistency);
-            custom
-                .and_then(|custom| of_workload(&custom.workload))
-                .unwrap_or_else(|| evaluation_check::promise(*check).into())
+            let workload = run.scenario.cluster.workload().filter(|_| *check == HistoryCheck::Consistency);
+            workload.and_then(of_workload).unwrap_or_else(|| evaluation_check::promise(*check).into())
         }
         Rule::Limit { text, .. } => text.clone(),
         Rule::Property(Source::Log, _) => format!("no log matches the pattern \"{name}\""),

@@ -6,7 +6,7 @@ use evaluation_analysis::{
 };
 use evaluation_run::{LogLine, RunDirectory, is_around};
 use loadgen_record::quantity::thousands;
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use maud::{Markup, html};
 
 use super::{folded, logs};

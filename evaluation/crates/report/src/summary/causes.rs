@@ -2,7 +2,7 @@
 
 use evaluation_analysis::{assessment::Assessment, waits};
 use evaluation_run::RunDirectory;
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 
 use super::rounded;

@@ -8,7 +8,7 @@ use evaluation_analysis::{
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::{evidence::EvidenceRow, statistics::Distribution};
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 
 use super::rounded;

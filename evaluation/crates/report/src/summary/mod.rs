@@ -13,7 +13,7 @@ use loadgen_record::{
     Containers, Machine, NodeLimits, NodeManifest, StageSample, formats,
     properties::{Property, Status},
 };
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 
 pub(crate) use self::faults::{ExtendedFault, Instants};

@@ -13,7 +13,7 @@ use loadgen_record::{
     quantity::{counted, percent, thousands, time},
     statistics::Distribution,
 };
-use loadgen_scenario::{HistoryCheck, custom::OperationNames};
+use loadgen_scenario::{HistoryCheck, client::OperationNames};
 
 use super::Detail;
 use crate::{traffic, words};

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loadgen_scenario::custom::{Answer, Flow, Otherwise, Repeat, Template, TemplateError};
+use loadgen_scenario::{
+    client::{Answer, Flow, Otherwise, Repeat},
+    template::{Template, TemplateError},
+};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

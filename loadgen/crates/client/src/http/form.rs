@@ -3,7 +3,10 @@
 use std::io::Write as _;
 
 use bytes::Bytes;
-use loadgen_scenario::custom::{Form, Template, TemplateError};
+use loadgen_scenario::{
+    client::Form,
+    template::{Template, TemplateError},
+};
 use url::form_urlencoded::Serializer;
 
 use super::Error;

@@ -27,8 +27,13 @@ use std::{
 };
 
 use loadgen_cluster::requests::{Exchanged, RuleMatches, StatusCount, Timing, Traffic};
-use loadgen_scenario::custom::{
-    Answer, Custom, Endpoint, Flow, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError,
+use loadgen_scenario::{
+    Custom,
+    client::{Answer, Flow, Request, RowOrder},
+    node::Endpoint,
+    secrets::Secrets,
+    template::{Template, TemplateError},
+    workload::ModelSpec,
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value};

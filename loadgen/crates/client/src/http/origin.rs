@@ -25,7 +25,7 @@ use hyper::{
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use loadgen_cluster::spec::FOR_CLIENTS;
 use loadgen_sandbox::network::Namespace;
-use loadgen_scenario::custom::HttpVersion;
+use loadgen_scenario::client::HttpVersion;
 use parking_lot::Mutex;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
-use loadgen_scenario::custom::css;
+use loadgen_scenario::template::css;
 use url::Url;
 
 /// A page names its charset within so many bytes.

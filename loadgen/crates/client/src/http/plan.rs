@@ -11,7 +11,11 @@ use hyper::{
         USER_AGENT,
     },
 };
-use loadgen_scenario::custom::{Client, Request, Secrets, Template};
+use loadgen_scenario::{
+    client::{Client, Request},
+    secrets::Secrets,
+    template::Template,
+};
 use serde_json::Value;
 
 use super::{Error, body::ENCODINGS, form, origin::Message};

@@ -1,7 +1,11 @@
 //! What a response means: its placeholders, rules, expectations and saved values. No I/O.
 
 use hyper::header::{CONTENT_TYPE, HeaderName, SET_COOKIE};
-use loadgen_scenario::custom::{Answer, Request, Secrets, Template, TemplateError};
+use loadgen_scenario::{
+    client::{Answer, Request},
+    secrets::Secrets,
+    template::{Template, TemplateError},
+};
 use serde_json::{Map, Value, json};
 
 use super::{

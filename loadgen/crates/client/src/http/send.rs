@@ -4,7 +4,11 @@ use std::{borrow::Cow, pin::pin, sync::Arc};
 
 use hyper::HeaderMap;
 use loadgen_cluster::requests::{Exchanged, Timing};
-use loadgen_scenario::custom::{Answer, Expectation, Secrets, Template};
+use loadgen_scenario::{
+    client::{Answer, Expectation},
+    secrets::Secrets,
+    template::Template,
+};
 use serde_json::{Map, Value, json};
 use tokio::{
     task::spawn_blocking,

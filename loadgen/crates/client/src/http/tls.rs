@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use loadgen_scenario::custom::{HttpSettings, HttpVersion};
+use loadgen_scenario::client::{HttpSettings, HttpVersion};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{

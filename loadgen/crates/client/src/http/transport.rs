@@ -13,7 +13,7 @@ use hyper::{
         AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HOST, HeaderValue, SET_COOKIE,
     },
 };
-use loadgen_scenario::custom::{HttpSettings, Secrets};
+use loadgen_scenario::{client::HttpSettings, secrets::Secrets};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use serde_json::{Map, Value};

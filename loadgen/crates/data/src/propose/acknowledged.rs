@@ -6,7 +6,7 @@ use std::{
 };
 
 use loadgen_cluster::requests::Write;
-use loadgen_scenario::custom::{DataRule, RequestField, RuleKind};
+use loadgen_scenario::rules::{DataRule, RequestField, RuleKind};
 
 use super::{
     Context, Draft, MIN_ROWS, Written,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loadgen_scenario::custom::{DataRule, Engine, RuleKind};
+use loadgen_scenario::rules::{DataRule, Engine, RuleKind};
 
 use super::{Context, Draft, links::Link, states::Subset};
 use crate::sql::where_all;

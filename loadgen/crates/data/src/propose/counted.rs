@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use loadgen_scenario::custom::{DataRule, RuleKind};
+use loadgen_scenario::rules::{DataRule, RuleKind};
 
 use super::{
     Context, Draft,

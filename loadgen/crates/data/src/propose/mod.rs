@@ -14,7 +14,7 @@ mod unique;
 use std::ops::Range;
 
 use loadgen_cluster::requests::Write;
-use loadgen_scenario::custom::{DataRule, Database, RequestField, RuleKind};
+use loadgen_scenario::rules::{DataRule, Database, RequestField, RuleKind};
 
 use self::{acknowledged::Match, links::Link, states::Facts};
 use crate::{capture::Changes, schema::Table, sql::Sql};

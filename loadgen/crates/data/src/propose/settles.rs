@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use loadgen_scenario::custom::{DataRule, RuleKind};
+use loadgen_scenario::rules::{DataRule, RuleKind};
 
 use super::{Context, Draft, MIN_ROWS, names::refers_to};
 use crate::{schema::Column, sql::where_all};

@@ -6,7 +6,7 @@ mod site;
 use std::time::Duration;
 
 use loadgen_record::properties::Harm;
-use loadgen_scenario::custom::{DataRule, Database};
+use loadgen_scenario::rules::{DataRule, Database};
 use tokio::time::{Instant, sleep};
 
 use self::site::Site;

@@ -5,7 +5,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-use loadgen_scenario::custom::{Database, Engine, Template};
+use loadgen_scenario::{
+    rules::{Database, Engine},
+    template::Template,
+};
 use test_support::processes::wait_until;
 
 use super::{Site, learns_the_rules_of_the_shop_and_finds_each_defect};

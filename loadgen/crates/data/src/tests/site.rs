@@ -13,7 +13,10 @@ use loadgen_cluster::{
     exec::{Exec, Host, Sink, Stream},
     requests::Write,
 };
-use loadgen_scenario::custom::{Database, Engine, Template};
+use loadgen_scenario::{
+    rules::{Database, Engine},
+    template::Template,
+};
 use tempfile::TempDir;
 
 use crate::{Access, client::Client};

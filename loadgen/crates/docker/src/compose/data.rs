@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::{
-    DriverError, FIRST_SERVICE, MemberKind,
+    DriverError, MemberKind,
     compose::{MissingPart, Part},
     error::at_path,
     spec::DriverOptions,
@@ -58,7 +58,7 @@ pub(super) async fn prepare(
     if options.faulty_disks || options.wipes {
         targets.extend(ids.iter().zip(&plan.nodes).map(|(id, node)| (*id, node, options.faulty_disks)));
     }
-    for (id, other) in (FIRST_SERVICE..).zip(&plan.others) {
+    for (id, other) in MemberKind::Service.numbers().zip(&plan.others) {
         if options.faulty_services.iter().any(|name| name == "*" || *name == other.service) {
             targets.push((id, other, true));
         }
@@ -109,7 +109,8 @@ pub(super) async fn missing_parts(
 ) -> Result<Vec<MissingPart>, DriverError> {
     let mounts = writers(engine, plan).await?;
     let mut missing = Vec::new();
-    for (member, container) in ids.iter().copied().zip(&plan.nodes).chain((FIRST_SERVICE..).zip(&plan.others))
+    for (member, container) in
+        ids.iter().copied().zip(&plan.nodes).chain(MemberKind::Service.numbers().zip(&plan.others))
     {
         let name = &container.name;
         let mut lacks = |part, reason| missing.push(MissingPart { member, part, reason });

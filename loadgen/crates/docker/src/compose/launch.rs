@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::try_join_all;
-use loadgen_cluster::{DriverError, FIRST_SERVICE};
+use loadgen_cluster::{DriverError, MemberKind};
 use serde_json::Value;
 use tokio::{
     sync::{Mutex, OnceCell, watch},
@@ -94,7 +94,7 @@ impl<'a> Launch<'a> {
                 .iter()
                 .copied()
                 .zip(&plan.nodes)
-                .chain((FIRST_SERVICE..).zip(&plan.others))
+                .chain(MemberKind::Service.numbers().zip(&plan.others))
                 .map(|(id, one)| Planned { id, container: &one.container, addresses: &one.addresses })
                 .collect(),
             agents,

@@ -13,7 +13,7 @@ use futures_util::future::{BoxFuture, join_all, try_join_all};
 use ipnet::IpNet;
 use loadgen_calls::control::{Command, Event};
 use loadgen_cluster::{
-    CallControl, DriverError, DriverFuture, FIRST_SERVICE,
+    CallControl, DriverError, DriverFuture, MemberKind,
     link::{DirectedLink, Links, OUTSIDE, Shape, Traffic},
     spec::{Blueprint, Placement},
 };
@@ -401,9 +401,9 @@ impl Fabric for Kernel {
             if let Err(error) = self.follow_restarts().await {
                 return Some(error.to_string());
             }
-            let node = [from, to]
-                .into_iter()
-                .find(|id| (1..FIRST_SERVICE).contains(id) && !self.endpoints.contains_key(id))?;
+            let node = [from, to].into_iter().find(|id| {
+                *id > 0 && MemberKind::of(*id) != MemberKind::Service && !self.endpoints.contains_key(id)
+            })?;
             Some(format!(
                 "n{node} has no network of its own, so its links cannot be cut: remove its `network_mode`"
             ))

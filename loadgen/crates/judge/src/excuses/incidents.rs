@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use loadgen_cluster::{
-    FIRST_SERVICE,
+    MemberKind,
     supervision::{Exit, Restart, SUCCESSFUL_START},
 };
 use loadgen_record::{Event, EventKind};
@@ -166,7 +166,7 @@ pub(super) fn exits_after_disk_error(incident: &Incident, hit: &Hit) -> bool {
 /// The run has started the member without regard to `depends_on`.
 pub(super) fn fails_to_start(incident: &Incident, hit: &Hit) -> bool {
     incident.deliberate_exit().is_some_and(|exit| exit.restart == Restart::NoPolicy)
-        && incident.member.max(Some(hit.member)) >= Some(FIRST_SERVICE)
+        && incident.member.into_iter().chain([hit.member]).any(|id| MemberKind::of(id) == MemberKind::Service)
         && hit.breaks_connections()
         && incident.has_failed_start(hit)
 }
@@ -212,7 +212,7 @@ mod tests {
     use crate::excuses::explain;
 
     const APP: u64 = 1;
-    const DB: u64 = FIRST_SERVICE;
+    const DB: u64 = MemberKind::Service.number(0);
 
     /// The excuse that a fault from 20 s to 25 s is for the exit of a member that ran in these seconds.
     fn excuse(

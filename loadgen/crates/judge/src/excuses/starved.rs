@@ -9,7 +9,7 @@ use loadgen_record::{
     limit::{Recordings, mean, was_overloaded},
     table::Rows,
 };
-use loadgen_scenario::{Driver, OutcomeKind, Scenario, custom::Source};
+use loadgen_scenario::{Driver, OutcomeKind, Scenario};
 
 use super::DECIDING_S;
 
@@ -35,10 +35,9 @@ pub fn starvation(run: &Recordings, operations: Rows<Operation>) -> Option<f64> 
 /// What a fault did could not be told from the overload, and would be excused with it. Nodes that were already running, and
 /// the other services of a Compose project, look like other programs.
 pub fn can_detect_starvation(scenario: &Scenario, driver: &str) -> bool {
-    let source = scenario.cluster.custom.as_ref().map(|custom| &custom.node.source);
     scenario.faults.is_empty()
         && [Driver::Process.name(), Driver::Docker.name()].contains(&driver)
-        && !matches!(source, Some(Source::Compose { .. }))
+        && !scenario.cluster.is_compose()
 }
 
 /// The time from the first failed request to the end of the load, if the system was slow then, and did not end up stuck.

@@ -68,7 +68,7 @@ pub(super) fn name_the_error(run: &Observations, findings: &mut Vec<Finding>) {
     let lacks_answers = |one: &Finding| {
         matches!((&one.rule, one.kind), (Rule::Limit { .. }, Kind::Unavailable | Kind::NotRecovered))
     };
-    let has_names = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some());
+    let has_names = run.scenario.cluster.has_named_requests();
     let Some(error) = run.errors.first().filter(|_| has_names && run.scenario.faults.is_empty()) else {
         return;
     };

@@ -21,7 +21,7 @@ pub(super) fn find(run: &Observations) -> Vec<Finding> {
     }));
     let onset = |finding: &Finding| finding.span_s.map_or(f64::INFINITY, |span| span.0);
     findings.sort_by(|a, b| a.harm.cmp(&b.harm).then(onset(a).total_cmp(&onset(b))));
-    let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
+    let has_rules = run.scenario.cluster.has_rules();
     if has_rules && run.properties.is_empty() && run.is_complete {
         let text = format!("the scenario has rules, but {} is missing", Property::FILE);
         findings.push(Finding::new(Kind::Undecided, Rule::AsPlanned, text));

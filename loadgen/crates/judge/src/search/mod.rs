@@ -9,7 +9,7 @@ use loadgen_record::{
     interruption::Cause,
     properties::{Harm, Modality, Source},
 };
-use loadgen_scenario::{Accepted, Fault, Scenario, custom::Driving};
+use loadgen_scenario::{Accepted, Fault, Scenario};
 use serde::{Deserialize, Serialize};
 
 pub use self::conclusion::{Hunt, Replay, Spread};
@@ -105,7 +105,7 @@ impl Found {
 /// Why the trial of a finding may not be its cause.
 fn caveat(found: &Finding, scenario: &Scenario, is_late: bool) -> Option<&'static str> {
     let has_deadline = |name: &str| {
-        let flows = scenario.cluster.custom.iter().flat_map(|custom| custom.client.flows.values());
+        let flows = scenario.cluster.client().into_iter().flat_map(|client| client.flows.values());
         flows.flat_map(|flow| &flow.steps).any(|step| step.request == name && step.deadline().is_some())
     };
     match (&found.rule, &found.variant) {
@@ -132,8 +132,7 @@ fn caveat(found: &Finding, scenario: &Scenario, is_late: bool) -> Option<&'stati
 
 /// Whether the only wrong answer to a request is that to a poll at its deadline.
 fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
-    let Some(Driving::Http(requests)) = scenario.cluster.custom.as_ref().map(|custom| &custom.client.driving)
-    else {
+    let Some(requests) = scenario.cluster.http_requests() else {
         return false;
     };
     requests.get(name).is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))

@@ -57,7 +57,7 @@ impl Tolerance {
 
     /// That of an operation after a trial. Those of a built-in system are refused more often as its data ages.
     pub fn after_trial(scenario: &Scenario) -> Self {
-        let usual = if scenario.cluster.custom.is_some() { ERROR_TOLERANCE } else { 1.0 };
+        let usual = if !scenario.cluster.is_built_in() { ERROR_TOLERANCE } else { 1.0 };
         Self {
             errors: scenario.pass.error_tolerance.unwrap_or(usual),
             latency: scenario.pass.latency_tolerance,

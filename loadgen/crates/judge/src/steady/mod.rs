@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 use loadgen_record::trials::{State, Unsteady};
 use loadgen_scenario::{
     Fault, OperationId, Scenario,
-    custom::Route,
+    client::Route,
     fault::{DropConnections, ProcessState},
 };
 
@@ -88,7 +88,7 @@ impl<'a> Endpoints<'a> {
     /// Those of a scenario, of which nothing is known yet.
     pub fn new(scenario: &'a Scenario) -> Self {
         let Scenario { load, cluster, .. } = scenario;
-        let replicas = match cluster.custom.as_ref().map(|custom| custom.client.route) {
+        let replicas = match cluster.route() {
             Some(Route::Any) => cluster.nodes,
             Some(Route::Fixed) => cluster.nodes.min(load.clients).min(load.max_in_flight),
             Some(Route::Leader) | None => 1,

@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_scenario::{
-    Limit, Metric, OperationId, OutcomeKind, Scenario,
-    custom::{ModelSpec, OperationNames},
+    Limit, Metric, OperationId, OutcomeKind, Scenario, client::OperationNames, workload::ModelSpec,
 };
 
 use super::{Measured, Range, Stalls};
@@ -155,10 +154,12 @@ impl Population {
     ) -> Self {
         let timeout = scenario.load.timeout;
         let mut rules = Rules { timeout: Some(timeout), precision, ..Rules::default() };
-        if let Some(custom) = scenario.cluster.custom.as_ref().filter(|_| stalls.is_strict()) {
+        if let Some((convergence, workload)) =
+            scenario.cluster.convergence().zip(scenario.cluster.workload()).filter(|_| stalls.is_strict())
+        {
             // After the last stage, the second one limits the wait.
-            rules.error_below = timeout.min(custom.client.timeouts.convergence) / 10 * 9;
-            rules.timeouts_fail = !ModelSpec::of(custom.workload.model).is_checked();
+            rules.error_below = timeout.min(convergence) / 10 * 9;
+            rules.timeouts_fail = !ModelSpec::of(workload.model).is_checked();
         }
         Self { names: scenario.operation_names(), ..Self::by_rules(operations, rules, stalls) }
     }

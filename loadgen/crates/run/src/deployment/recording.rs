@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::OptionFuture;
-use loadgen_cluster::FIRST_DATABASE;
+use loadgen_cluster::MemberKind;
 use loadgen_judge::excuses::Hit;
 use loadgen_record::{
     Event, Manifest, Readback, StageSample,
@@ -100,7 +100,7 @@ impl Exercised {
         let seen = OptionFuture::from(system.rules().map(|rules| rules.finish(*start))).await;
         drop(system);
         // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
-        for (processes, offset) in [(cluster, 0), (database, FIRST_DATABASE - 1)] {
+        for (processes, offset) in [(cluster, 0), (database, MemberKind::Database.number(0) - 1)] {
             let Some(processes) = processes else { continue };
             processes.end().await;
             if let Some(mut crash) = processes.crash() {

@@ -15,7 +15,7 @@ mod trigger;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use loadgen_cluster::{Cluster, FIRST_DATABASE};
+use loadgen_cluster::{Cluster, MemberKind};
 use loadgen_record::{
     Event,
     evidence::finding::MISSED,
@@ -231,7 +231,9 @@ impl Injector {
         let target = fault.target.clone();
         let (cluster, spared, offset) = match (&target, &self.targets.peers, &self.targets.database) {
             (Target::Peer, Some(peers), _) => (peers.clone(), 0, 0),
-            (_, _, Some(database)) if target.is_database() => (database.clone(), 0, FIRST_DATABASE - 1),
+            (_, _, Some(database)) if target.is_database() => {
+                (database.clone(), 0, MemberKind::Database.number(0) - 1)
+            }
             _ => (self.targets.nodes.clone(), self.targets.workers, 0),
         };
         let rng = ChaCha8Rng::seed_from_u64(seed.wrapping_add(number as u64));

@@ -6,7 +6,7 @@ use loadgen_record::{
     EventKind,
     interval::{Interval, Times},
 };
-use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, client::OperationNames};
 use prometheus_client::{
     encoding::{EncodeMetric, MetricEncoder, NoLabelSet, text::encode},
     metrics::{MetricType, exemplar::Exemplar, gauge::ConstGauge},

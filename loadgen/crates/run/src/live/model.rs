@@ -58,7 +58,7 @@ pub(super) struct Second {
 pub struct Model {
     pub(super) name: String,
     pub(super) load: Load,
-    pub(super) names: loadgen_scenario::custom::OperationNames,
+    pub(super) names: loadgen_scenario::client::OperationNames,
     /// The operations in the order of their table, each with its limits.
     pub(super) operations: Vec<(OperationId, String)>,
     pub(super) cluster: Cluster,

@@ -9,7 +9,7 @@ use std::{
 
 use loadgen_cluster::{DriverError, MemberKind, exec::Host};
 use loadgen_record::properties::Source;
-use loadgen_scenario::custom::Commands;
+use loadgen_scenario::workload::Commands;
 use rand::{
     Rng, RngExt as _,
     seq::{IteratorRandom as _, SliceRandom as _},

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use loadgen_cluster::DriverError;
 use loadgen_record::properties::{Ending, Execution, Modality, Source};
-use loadgen_scenario::custom::{Check, Commands, Driving};
+use loadgen_scenario::{client::Driving, rules::Check, workload::Commands};
 use tokio::time::Instant;
 
 use super::{

@@ -13,7 +13,7 @@ use loadgen_record::{
     properties::{Modality, Source},
     trials::{State, Unsteady},
 };
-use loadgen_scenario::custom::{Database, Template};
+use loadgen_scenario::{rules::Database, template::Template};
 use tokio::{sync::Mutex, time::Instant};
 
 use super::{

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_record::{Call, HistoryReader, HistoryRecord, NamedCall, Outcome, Reply, file};
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 use serde_json::Value;
 

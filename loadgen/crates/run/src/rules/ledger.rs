@@ -9,7 +9,7 @@ use loadgen_record::{
         Ending, Execution, Harm, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
     },
 };
-use loadgen_scenario::custom::Secrets;
+use loadgen_scenario::secrets::Secrets;
 
 /// Longer lines are searched for secrets in overlapping parts, since that search is slow.
 const MAX_SEARCHED_LINE: usize = 4096;

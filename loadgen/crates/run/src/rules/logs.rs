@@ -10,7 +10,7 @@ use std::{
 
 use loadgen_judge::excuses::{Excuse, Hit, Incident, Symptom, explain};
 use loadgen_record::properties::{Modality, Source};
-use loadgen_scenario::custom::{LogRules, Pattern};
+use loadgen_scenario::rules::{LogRules, Pattern};
 
 use super::{
     exits::since_start,

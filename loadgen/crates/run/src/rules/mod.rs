@@ -30,7 +30,7 @@ use loadgen_record::{
     excused::Excused,
     properties::{Modality, Properties, Source},
 };
-use loadgen_scenario::custom::{Custom, is_secret_name};
+use loadgen_scenario::{Custom, secrets::is_secret_name};
 use tokio::{sync::watch, time::Instant};
 
 use self::{

@@ -22,7 +22,12 @@ use loadgen_cluster::{
     sdk,
 };
 use loadgen_record::properties::{Ending, Execution, Source};
-use loadgen_scenario::custom::{Custom, Route, Secrets, Template, render_command};
+use loadgen_scenario::{
+    Custom,
+    client::Route,
+    secrets::Secrets,
+    template::{Template, render_command},
+};
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use tokio::{

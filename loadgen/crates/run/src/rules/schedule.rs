@@ -5,7 +5,7 @@ use std::{cell::RefCell, time::Duration};
 use futures_util::future::join_all;
 use loadgen_cluster::DriverError;
 use loadgen_record::properties::{Ending, Execution, Modality, Source};
-use loadgen_scenario::custom::Commands;
+use loadgen_scenario::workload::Commands;
 use rand::{SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use tokio::{

@@ -6,7 +6,7 @@ use std::{
 
 use loadgen_judge::excuses::Hit;
 use loadgen_record::properties::{Ending, Execution, Source, Status};
-use loadgen_scenario::{custom::LogRules, fault::FaultKind};
+use loadgen_scenario::{fault::FaultKind, rules::LogRules};
 use serde_json::json;
 
 use super::{

@@ -1,7 +1,7 @@
 //! The system under test: all that a run knows of it, and the only place that tells one system from another.
 
-pub(crate) mod custom;
 mod store;
+pub(crate) mod user_system;
 mod veil;
 
 use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc};
@@ -25,7 +25,7 @@ pub(crate) type NodeIds = BTreeMap<String, NodeId>;
 pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Box<dyn SystemUnderTest>, RunError> {
     let system: Box<dyn SystemUnderTest> = match options.scenario.cluster.system {
         System::Veil => Box::new(veil::Veil::start(options, folder).await?),
-        System::Custom => Box::new(custom::CustomSystem::start(options, folder).await?),
+        System::Custom => Box::new(user_system::UserSystem::start(options, folder).await?),
         _ => Box::new(store::StoreSystem::start(options, folder).await?),
     };
     if let Some(cluster) = &system.nodes().cluster {

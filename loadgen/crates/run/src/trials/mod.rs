@@ -406,12 +406,7 @@ impl Trials<'_> {
     }
 
     fn recovery(&self) -> Duration {
-        self.options
-            .scenario
-            .cluster
-            .custom
-            .as_ref()
-            .map_or(RECOVERY, |custom| custom.client.timeouts.convergence)
+        self.options.scenario.cluster.convergence().unwrap_or(RECOVERY)
     }
 
     /// How long the system gets to recover from the last trial. Retries back off for about as long as that has lasted,

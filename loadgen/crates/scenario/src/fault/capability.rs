@@ -181,7 +181,7 @@ impl Capability {
             let missing = ("needs a second version", "[node.upgrade] with command, image, env or vars");
             return (!custom.node.has_upgrade()).then_some(missing);
         }
-        let is_isolated = cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated());
+        let is_isolated = cluster.is_isolated();
         if self == Self::Calls && cluster.node_kind() == Commands && !is_isolated {
             return Some(("needs to see the calls between nodes", "node.network = \"isolated\""));
         }
@@ -210,7 +210,7 @@ impl Capability {
     pub(crate) fn is_drawn_by_default(self, cluster: &Cluster) -> bool {
         match self {
             Self::Clock => cluster.driver == Simulated,
-            Self::Membership => cluster.custom.as_ref().is_none_or(|custom| custom.node.has_replacement()),
+            Self::Membership => cluster.node().is_none_or(|node| node.has_replacement()),
             _ => !self.needs_mount(cluster),
         }
     }

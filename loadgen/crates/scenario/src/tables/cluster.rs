@@ -10,9 +10,8 @@ use super::{
     system,
 };
 use crate::{
-    Cluster, Coordinator, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy, SlowDisk,
-    System, SystemProperties,
-    custom::{Custom, Source},
+    Cluster, Coordinator, Custom, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy,
+    SlowDisk, System, SystemProperties,
     document::{Invalid, Item, Section, one_of, size},
     keys::{
         REQUIRED, Raw,
@@ -20,6 +19,7 @@ use crate::{
         format::*,
         table,
     },
+    node::Source,
 };
 
 const PROGRAM: &str = "the path of an executable such as \"./previous/veil\"";

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{kind, target::target};
 use crate::{
     After, Cluster, Fault, Load, Target, Trigger, When,
-    custom::NEEDS_STATUS,
+    client::NEEDS_STATUS,
     document::{Invalid, Item},
     fault::FaultKind,
     keys::{Entries, REQUIRED, format::*, table},

@@ -109,7 +109,7 @@ pub(super) fn read(root: &Section, text: &str, cluster: &Cluster) -> Result<Hunt
     let written: Table = text.parse().unwrap_or_default();
     let mut accept: Vec<_> =
         list.iter().flatten().map(|item| accepted(item, cluster)).collect::<Result<_, _>>()?;
-    for rule in cluster.custom.iter().flat_map(|custom| &custom.data_rules) {
+    for rule in cluster.data_rules().iter() {
         let own = rule.accept.clone().map(|reason| Accepted {
             signature: rule.signature(),
             reason,

@@ -4,8 +4,8 @@ use std::{path::PathBuf, time::Duration};
 
 use super::mix;
 use crate::{
-    Arrival, Images, Load, Origin, SplitError, Stage,
-    custom::{Custom, OperationNames},
+    Arrival, Custom, Images, Load, Origin, SplitError, Stage,
+    client::OperationNames,
     document::{Invalid, Item, MAX_DURATION, Section},
     keys::{REQUIRED, Raw, format::*, one_per_line, table},
 };

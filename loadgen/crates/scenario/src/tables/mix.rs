@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    OperationId, OperationKind,
-    custom::{Custom, OperationNames},
+    Custom, OperationId, OperationKind,
+    client::OperationNames,
     document::{Invalid, Item, Section, one_of, quoted},
     keys::Raw,
 };

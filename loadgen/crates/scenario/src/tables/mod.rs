@@ -1,4 +1,4 @@
-//! Reads and writes a scenario. Each of its tables has a module, except those of a [custom] system.
+//! Reads and writes a scenario. Each of its tables has a module, except those of a [user's own system](user_system).
 
 pub(crate) mod chaos;
 pub(crate) mod cluster;
@@ -17,9 +17,10 @@ use std::collections::BTreeMap;
 
 use self::{chaos::ChaosKeys, cluster::ClusterKeys, load::LoadKeys, pass::PassKeys};
 use crate::{
-    Experiment, Scenario, ScenarioError, Stage, custom,
+    Experiment, Scenario, ScenarioError, Stage,
     document::{Section, Source},
     keys::{REQUIRED, format::*, table},
+    user_system,
 };
 
 table! {
@@ -90,7 +91,7 @@ impl Scenario {
         let seed = root.seed()?;
         // This only checks `[matrix]` and `repeat`. [`Experiment`] applies them.
         matrix::check(&root)?;
-        let custom = custom::read(&root, text)?;
+        let custom = user_system::read(&root, text)?;
         let cluster = cluster::read(&ClusterKeys::within(&root, "cluster")?, custom)?;
         let section = LoadKeys::within(&root, "load")?;
         let load = load::read(&section, cluster.custom.as_deref())?;
@@ -105,7 +106,7 @@ impl Scenario {
         };
         let faults_known = if chaos.is_some() { None } else { Some(faults.len()) };
         let pass = pass::read(&PassKeys::within(&root, "pass")?, faults_known, &cluster)?;
-        custom::check(&root, &cluster, &load)?;
+        user_system::check(&root, &cluster, &load)?;
         let hunt = hunt::read(&root, text, &cluster)?;
         let scenario = Self { seed, cluster, load, faults, chaos, pass };
         let arrivals: f64 = scenario.load.stages.iter().map(Stage::operations).sum();

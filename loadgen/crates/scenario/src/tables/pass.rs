@@ -1,7 +1,8 @@
 //! `[pass]`.
 
 use crate::{
-    Cluster, FailoverFigure, HistoryCheck, Implied, Limit, Metric, Pass, custom,
+    Cluster, FailoverFigure, HistoryCheck, Implied, Limit, Metric, Pass,
+    client::NEEDS_STATUS,
     document::{Invalid, Item},
     keys::{format::*, one_per_line, table},
 };
@@ -116,7 +117,7 @@ fn limit(item: &Item, faults: Option<usize>, cluster: &Cluster) -> Result<Limit,
         metric => metric == Metric::Elections,
     };
     if needs_leader && !cluster.names_leader() {
-        return Err(item.invalid("no leader is known", custom::NEEDS_STATUS));
+        return Err(item.invalid("no leader is known", NEEDS_STATUS));
     }
     Ok(limit)
 }

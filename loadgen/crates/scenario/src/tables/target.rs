@@ -4,7 +4,7 @@ use veil_types::text::folded;
 
 use crate::{
     Cluster, Database, Load, Member, SystemProperties, Target,
-    custom::NEEDS_STATUS,
+    client::NEEDS_STATUS,
     document::{Invalid, Item, Section},
     fault::{CallPoint, Capability, FaultKind, NodeKind},
 };

@@ -8,16 +8,13 @@ use std::{
 
 use loadgen_cluster::pool::Part;
 use loadgen_record::{Outcome, Reply};
-use loadgen_scenario::{
-    OperationId, OutcomeKind,
-    custom::{Custom, Flow},
-};
+use loadgen_scenario::{Custom, OperationId, OutcomeKind, client::Flow};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{custom::Clients, recorder::Recorder};
+use super::{clients::Clients, recorder::Recorder};
 use crate::Scheduled;
 
 /// The flows of one generator.

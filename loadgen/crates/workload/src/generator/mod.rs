@@ -5,9 +5,9 @@
 //! the files of a run directory.
 
 pub mod child;
+mod clients;
 pub mod clock;
 mod closed;
-mod custom;
 pub mod feedback;
 mod fire;
 mod flows;

@@ -15,7 +15,7 @@ use std::{
 use loadgen_record::{
     Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, interval::Interval,
 };
-use loadgen_scenario::{Load, OperationId, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{Load, OperationId, OutcomeKind, client::OperationNames};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use veil_env::executor;

@@ -25,9 +25,9 @@ use veil_types::NodeId;
 
 use super::{
     CONNECTIONS, GenerateError, Report, Task,
+    clients::Clients,
     clock::instant_of,
     closed::take_turns,
-    custom::Clients,
     feedback::{Admission, Feedback},
     fire::fire,
     flows::{Flows, Times},

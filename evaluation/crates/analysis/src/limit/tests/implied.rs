@@ -74,7 +74,7 @@ fn a_fault_after_which_nobody_asked_is_none_to_be_recovered_from() {
 #[test]
 fn an_application_need_not_answer_while_its_database_is_cut_off() {
     let (run, mut failovers) = all_affected(10.0, 40.0);
-    failovers[0].nodes = vec![loadgen_record::FIRST_SERVICE];
+    failovers[0].nodes = vec![loadgen_record::MemberKind::Service.number(0)];
     for (kind, holds) in [("partition", true), ("disk_full", true), ("throttle", false)] {
         failovers[0].kind = kind.into();
         assert_eq!(half_answered(&run, &failovers).holds, holds, "{kind}");

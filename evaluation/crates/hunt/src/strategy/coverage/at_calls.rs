@@ -87,8 +87,7 @@ impl Way {
     fn kind(self, known: &Knowledge) -> (FaultKind, f64) {
         let call = |action, count| BreakCall { count, ..BreakCall::once(action) }.into();
         let hold = || {
-            let is_named =
-                known.base.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some());
+            let is_named = known.base.cluster.has_named_requests();
             let keys = (is_named && !known.settings.hunt.is_set("workload.keys")).then_some(CONTENDED_KEYS);
             BreakCall { keys, ..BreakCall::once(Action::Hold) }.into()
         };

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    Description, DiskControl, DriverFuture, FIRST_SERVICE, LinkControl, NodeControl,
+    Description, DiskControl, DriverFuture, LinkControl, MemberKind, NodeControl,
     access::NodeAccess,
     link::{DirectedLink, Links, Shape},
 };
@@ -23,7 +23,7 @@ impl Recording {
     fn new() -> Self {
         Self {
             members: (1..=3).map(|id| Member { id, client: String::new(), cluster: String::new() }).collect(),
-            links: Links::between(&[1, 2, 3, FIRST_SERVICE]),
+            links: Links::between(&[1, 2, 3, MemberKind::Service.number(0)]),
             start: Instant::now(),
             calls: Default::default(),
         }
@@ -83,7 +83,7 @@ impl Cluster for Recording {
     }
 
     fn services(&self) -> Vec<(NodeId, String)> {
-        vec![(FIRST_SERVICE, "db".to_owned())]
+        vec![(MemberKind::Service.number(0), "db".to_owned())]
     }
 
     fn disks(&self) -> Option<&dyn DiskControl> {

@@ -1,0 +1,264 @@
+//! Describes the nodes of a custom system to their driver, and connects to them.
+
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use loadgen_client::{ClientOptions, CustomClient, Leaders, Op};
+use loadgen_cluster::{
+    Cluster, DriverError, NodeStates, ProgramStage,
+    access::NodeAccess,
+    error::{LocalError, at_path},
+    operator::Operator,
+    spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
+};
+use loadgen_docker::Origin;
+use loadgen_scenario::{Custom, Scenario, client::Driving, node::Source};
+use parking_lot::Mutex;
+
+use super::{
+    Nodes, UserSystem, last_lines,
+    operator::CommandOperator,
+    running::{Attached, RunningNodes},
+};
+use crate::{
+    RunError, RunOptions,
+    progress::Step,
+    rules::{Rules, Site},
+    start::{driver_options, launch},
+};
+
+struct CustomNodes {
+    custom: Custom,
+    layout: Layout,
+    attached: Arc<Attached>,
+    /// Where the nodes were when the driver last said how to reach them.
+    placements: Mutex<Vec<Placement>>,
+    /// The name and version of the system, once the nodes are ready.
+    version: Mutex<Option<String>>,
+}
+
+impl CustomNodes {
+    fn new(custom: &Custom, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
+        let node = &custom.node;
+        let mut free = loadgen_systems::ports::free(count as usize * node.ports.len())?.into_iter();
+        let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
+        let layout = Layout {
+            nodes: (1..=u64::from(count))
+                .map(|id| (id, node.ports.iter().filter_map(&mut number).collect()))
+                .collect(),
+            routing: if node.is_isolated() { Routing::Isolated } else { Routing::Transparent },
+            user: node.user.clone(),
+            ..Layout::default()
+        };
+        Ok(Self {
+            custom: custom.clone(),
+            layout,
+            attached,
+            placements: Mutex::default(),
+            version: Mutex::default(),
+        })
+    }
+}
+
+impl Blueprint for CustomNodes {
+    fn layout(&self) -> Layout {
+        self.layout.clone()
+    }
+
+    fn node(
+        &self,
+        placements: &[Placement],
+        index: usize,
+        incarnation: Incarnation,
+    ) -> Result<NodeSpec, DriverError> {
+        let render =
+            |incarnation| self.custom.render(placements, index, incarnation).map_err(DriverError::new);
+        if incarnation == Incarnation::FIRST {
+            // Finds a wrong placeholder now, instead of when a fault is due.
+            render(Incarnation { is_replacement: true, ..incarnation })?;
+            render(Incarnation { stage: ProgramStage::Upgraded, ..incarnation })?;
+        }
+        render(incarnation)
+    }
+
+    fn access(&self, placements: &[Placement]) -> NodeAccess {
+        *self.placements.lock() = placements.to_vec();
+        Placement::access(placements)
+    }
+
+    fn operator(&self) -> Option<Arc<dyn Operator>> {
+        Some(self.attached.operator.get()?.clone())
+    }
+
+    fn version(&self) -> Option<String> {
+        self.version.lock().clone()
+    }
+
+    fn states(&self) -> Option<Arc<dyn NodeStates>> {
+        Some(self.attached.leaders.get()?.clone())
+    }
+}
+
+/// Whether the client has a `Host` header, and no URL of its own. A `localhost:PORT` in it is then never dialled.
+fn only_names_host(custom: &Custom) -> bool {
+    let Driving::Http(requests) = &custom.client.driving else { return false };
+    custom.client.http.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("host"))
+        && requests.values().map(|request| &request.path).all(|path| {
+            path.source().starts_with('/') || !(path.source().contains("://") || path.uses("vars"))
+        })
+}
+
+/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `custom` gets the
+/// secrets of a Compose project.
+async fn launch_nodes(
+    custom: &mut Custom,
+    options: &RunOptions,
+    run: &Path,
+    attached: Arc<Attached>,
+) -> Result<(Arc<dyn Cluster>, Vec<serde_json::Value>), RunError> {
+    if custom.node.is_running() {
+        let endpoints = custom.endpoints().map_err(DriverError::new)?;
+        let cluster = RunningNodes::find(&endpoints, custom.node.ready_timeout(), attached).await?;
+        if let Driving::Program { .. } = custom.client.driving {
+            // For the logs of the client programs.
+            for folder in cluster.members().iter().map(|member| run.join(format!("nodes/n{}", member.id))) {
+                std::fs::create_dir_all(&folder).map_err(at_path(&folder))?;
+            }
+        }
+        let addresses: Vec<_> = endpoints.into_iter().map(|endpoint| endpoint.address).collect();
+        return Ok((Arc::new(cluster), custom.describe_all(&addresses)));
+    }
+    let origin = match &custom.node.source {
+        Source::Commands => None,
+        Source::Image(name) => Some(Origin::Image(name.clone())),
+        Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(|mut project| {
+            if only_names_host(custom) {
+                project.local_ports.clear();
+            }
+            Origin::Compose(project)
+        }),
+    };
+    let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
+    let launched = launch(driver_options(options, run), origin.clone(), blueprint.clone()).await;
+    if let Some(Origin::Compose(project)) = &origin {
+        custom.discover_secrets(project);
+        loadgen_record::redaction::register(run, custom.secrets());
+    }
+    let cluster = launched.map_err(|error| match LocalError::of(&error) {
+        Some(_) => custom.egress().explain(error),
+        None => error,
+    })?;
+    // This tells the blueprint where the nodes are.
+    cluster.access();
+    let placements = blueprint.placements.lock().clone();
+    let version = super::provenance::record(custom, &placements, options, run).await;
+    *blueprint.version.lock() = version;
+    let nodes = custom.describe_placed(&placements, &cluster.describe().container_names);
+    Ok((cluster, nodes))
+}
+
+/// An operation that shows whether a node serves. Of named requests, it is the most frequent GET; it has no name if there
+/// is none, or no fault from which a node would have to come back.
+fn probe(custom: &Custom, scenario: &Scenario) -> Op {
+    let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
+        if custom.client.named.is_some() || custom.commands.is_some() {
+            return Op::plain("");
+        }
+        return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
+    };
+    let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
+    // Later steps of a flow depend on the earlier ones.
+    let all = all.filter_map(|&(name, weight)| match custom.client.flow(name) {
+        Some(flow) => (flow.values.is_empty() && flow.steps[0].when.is_none())
+            .then_some((flow.steps[0].request, weight)),
+        None => Some((name, weight)),
+    });
+    let safe = all.filter(|(name, weight)| {
+        *weight > 0 && requests[name].method == "GET" && requests[name].path.source().starts_with('/')
+    });
+    Op {
+        f: safe.max_by_key(|(_, weight)| *weight).map_or("", |(name, _)| name),
+        key: Some(0),
+        value: 0.into(),
+    }
+}
+
+/// Starts the nodes for a run in this directory, or finds those that are running.
+pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem, RunError> {
+    let wanted = &options.scenario.cluster;
+    let mut custom = wanted.custom.clone().ok_or_else(|| DriverError::new("there is no [node]"))?;
+    custom.check_vars().map_err(DriverError::new)?;
+    let is_closed = options.scenario.load.arrival == loadgen_scenario::Arrival::Closed;
+    prepare(&custom, &options.program, run).await?;
+    let attached = Arc::new(Attached::default());
+    let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
+    let custom = &*custom;
+    let probe = probe(custom, &options.scenario);
+    let (seed, search) = (options.scenario.seed, options.search.as_ref());
+    let options = ClientOptions {
+        program: options.program.clone(),
+        folder: run.join("nodes"),
+        routes: cluster.access().routes.into_iter().collect(),
+        timeout: Duration::from_secs(1),
+        is_for_load: false,
+        generator: (0, 1),
+    };
+    let connect = || CustomClient::new(custom, wanted.nodes, &options).map_err(DriverError::new);
+    let leaders = custom.client.has_status.then(connect).transpose()?.map(Arc::new).map(|client| {
+        (attached.leaders.get_or_init(|| Arc::new(Leaders::follow(&client, custom))).clone(), client)
+    });
+    let operator = CommandOperator {
+        custom: custom.clone(),
+        nodes,
+        namespace: options.routes.get(Placement::CLIENT_NAMESPACE).cloned(),
+        leaders: attached.leaders.get().cloned(),
+        program: options.program.clone(),
+        logs: run.join("commands"),
+        effects: Mutex::default(),
+        background: Mutex::default(),
+    };
+    let site = Site {
+        custom: custom.clone(),
+        cluster: cluster.clone(),
+        nodes: operator.nodes.clone(),
+        leaders: operator.leaders.clone(),
+        namespace: operator.namespace.clone(),
+        program: options.program.clone(),
+        folder: run.to_owned(),
+    };
+    let rules = Rules::start(site, seed, search).await?;
+    attached.operator.get_or_init(|| Arc::new(operator)).check()?;
+    let client = connect()?;
+    client
+        .warnings()
+        .chain(custom.client.flow_warnings(is_closed))
+        .for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
+    Ok(UserSystem {
+        nodes: Nodes::of(cluster),
+        rules,
+        custom: custom.clone(),
+        folder: run.to_owned(),
+        client,
+        options,
+        leaders,
+        set_up_time: OnceLock::new(),
+        start: OnceLock::new(),
+        probe,
+        all_serve: OnceLock::new(),
+        problems: Mutex::default(),
+        unrecorded: Mutex::default(),
+    })
+}
+
+async fn prepare(custom: &Custom, program: &Path, run: &Path) -> Result<(), DriverError> {
+    let Some(command) = custom.preparation().map_err(DriverError::new)?.0 else { return Ok(()) };
+    let _step = Step::begin("running node.prepare");
+    let log = run.join("prepare.txt");
+    match command.run(program, &log).await.map_err(at_path(&log))?.success() {
+        true => Ok(()),
+        false => Err(DriverError::new(format!("node.prepare has failed:\n{}", last_lines(&log)))),
+    }
+}

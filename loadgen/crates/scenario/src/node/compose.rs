@@ -1,0 +1,102 @@
+//! The Compose project of a scenario.
+
+use std::sync::Arc;
+
+use loadgen_cluster::compose::{ComposeOptions, Egress, External};
+
+use super::{COMPOSE_TIMEOUT, Probe};
+use crate::{Custom, client::Driving, template::TemplateError};
+
+impl Custom {
+    /// The numbers in the description of a client that names this machine. Host and port may be separate arguments.
+    fn local_ports(&self) -> Vec<u16> {
+        let section = |name| self.verbatim.get(name);
+        let mut text = section("client").map(ToString::to_string).unwrap_or_default();
+        for (name, value) in self.vars() {
+            if text.contains(&format!("vars.{name}")) {
+                text = format!("{text} {value}");
+            }
+        }
+        if !["localhost", "127.0.0.1", "::1"].iter().any(|host| text.contains(host)) {
+            return Vec::new();
+        }
+        if text.contains("port.") && !text.split("{{").any(|rest| rest.trim_start().starts_with("host")) {
+            text.extend(section("node").and_then(|node| node.get("ports")).map(ToString::to_string));
+        }
+        text.split(|c: char| !c.is_ascii_alphanumeric()).filter_map(|word| word.parse().ok()).collect()
+    }
+
+    /// Whether it has commands that may connect to the project from this machine.
+    fn has_programs(&self) -> bool {
+        !matches!(self.client.driving, Driving::Http(_))
+            || self.commands.is_some()
+            || self.checks.iter().any(|check| check.service.is_none())
+            || self.databases.iter().any(|one| one.service.is_none() && !one.command.is_empty())
+            || !self.node.actions.is_empty()
+            || matches!(self.node.ready, Probe::Command(_))
+    }
+
+    /// Whether the services of its Compose project can reach other hosts.
+    #[doc(hidden)]
+    pub fn egress(&self) -> Egress {
+        let stated = self.node.compose.as_ref().map(|read| read.egress);
+        self.node.source.project().and(Egress::imposed().or(stated)).unwrap_or_default()
+    }
+
+    /// Whether its Compose project writes to the originals of bind mounts and external volumes.
+    #[doc(hidden)]
+    pub fn shares_data(&self) -> bool {
+        self.node.source.project().is_some()
+            && self.node.compose.as_ref().is_none_or(|read| read.external == External::Shared)
+    }
+
+    /// The warning about egress, for a command that does not show those of its runs.
+    #[doc(hidden)]
+    pub fn egress_warning(&self) -> Option<&'static str> {
+        (self.node.source.project().is_some() && self.egress() == Egress::Unset).then_some(Egress::WARNING)
+    }
+
+    /// The Compose project, if the nodes are its services.
+    ///
+    /// # Errors
+    /// If a template of `node.env` cannot be filled in.
+    #[doc(hidden)]
+    pub fn compose(&self) -> Result<Option<ComposeOptions>, TemplateError> {
+        // The source is public, and may have been changed since it was read.
+        let Some((file, services)) = self.node.source.project() else { return Ok(None) };
+        let read = self.node.compose.as_ref();
+        let files = std::iter::once(file).chain(read.into_iter().flat_map(|read| &read.files[1..]));
+        Ok(Some(ComposeOptions {
+            files: files.map(|file| self.folder.join(file)).collect(),
+            is_exact: read.is_some_and(|read| read.is_exact),
+            services: services.to_vec(),
+            env: self.preparation()?.1,
+            local_ports: self.local_ports(),
+            has_programs: self.has_programs(),
+            external: read.map_or(External::Shared, |read| read.external),
+            timeout: read.map_or(COMPOSE_TIMEOUT, |read| read.timeout),
+            egress: self.egress(),
+            resolved: Arc::default(),
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_commands_on_this_machine_can_miss_a_published_port() {
+        for (key, expected) in [
+            ("", false),
+            ("check.a = { service = 'db', command = ['c'] }", false),
+            ("check.a.command = ['c']", true),
+            ("node.ready.command = ['c']", true),
+        ] {
+            let text = format!(
+                "version = 1\nnode.compose = 'c.yaml'\nnode.services = ['app']\nnode.ports.client = 80\n\
+                 client.http.home.request = 'GET /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{key}"
+            );
+            let custom = crate::Scenario::parse(&text, "a.toml").unwrap().cluster.custom.unwrap();
+            assert_eq!(custom.compose().unwrap().unwrap().has_programs, expected, "{key}");
+        }
+    }
+}
