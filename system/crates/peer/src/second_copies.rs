@@ -93,49 +93,49 @@ pub struct Erased {
 /// Erases all that this device holds of an owner's deleted images, whether or not its peer has learned of the deletion.
 pub async fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<Erased, UserError> {
     let library = Library::of(&me.home, &me.user)?;
-    let (recorded, damaged, trash) = (library.recorded(), library.damaged_files(), Trash::of(&library).files);
-    let (mut files, mut remnants) = (BTreeSet::new(), BTreeSet::from_iter(library.all_begun().into_keys()));
-    for (image, path) in &damaged {
-        match about_file(path) {
-            Some((_, own)) => files.extend((own == *owner).then_some(*image)),
-            None => remnants.extend([*image]),
-        }
-    }
-    for (image, path) in library.all_files()? {
-        remnants.remove(&image);
-        if about_file(&path).map_or(recorded.contains(&image), |(_, own)| own == *owner) {
-            files.insert(image);
-        }
-    }
-    // A remnant names no owner, and is of no use to anybody once its image is gone.
-    remnants.retain(|image| !trash.contains_key(image));
+    let (recorded, trash) = (library.recorded(), Trash::of(&library).files);
+    let owner_of = |path| about_file(path).map(|(_, owner)| owner);
+    let (all, damaged) = (library.all_files()?, library.damaged_files());
+    let files = all
+        .iter()
+        .filter(|(image, path)| owner_of(path).map_or(recorded.contains(image), |own| own == *owner));
+    let files = BTreeSet::from_iter(files.map(|(image, _)| *image));
     let trashed =
         BTreeSet::from_iter(trash.iter().filter(|(_, file)| file.owner == *owner).map(|(image, _)| *image));
+    // No image can be recovered from a damaged or partial file, so it needs no proof, and it may not name its owner.
+    let remnants = damaged.iter().filter(|(_, path)| owner_of(path).is_none_or(|own| own == *owner));
+    let remnants =
+        BTreeSet::from_iter(remnants.map(|(image, _)| *image).chain(library.all_begun().into_keys()));
     let (held, remnants) =
         if *owner == me.user { (trashed.clone(), BTreeSet::new()) } else { (&files | &trashed, remnants) };
 
     let mut erased = Erased::default();
-    let (listed, deleted) = match look_up(me, &library, &(&held | &remnants)).await {
+    let (listed, deleted, remnants) = match look_up(me, &library, &(&held | &remnants)).await {
         Ok((listed, proven)) => {
-            let deleted = &proven | &(&(&trashed | &remnants) - &listed);
-            (&listed & &held, deleted)
+            (&listed & &held, &(&proven & &held) | &(&trashed - &listed), &remnants - &listed)
         }
         Err(error) => {
             erased.unanswered = Some(error);
-            (BTreeSet::new(), trashed)
+            (BTreeSet::new(), trashed, BTreeSet::new())
         }
     };
     erased.in_doubt = Vec::from_iter(&(&held - &deleted) - &listed);
     erased.listed = Vec::from_iter(listed);
     library.delete(&Vec::from_iter(deleted.iter().copied()))?;
-    for image in library.all_begun().into_keys().filter(|image| deleted.contains(image)) {
+    let mut gone = &deleted | &remnants;
+    for image in library.all_begun().into_keys().filter(|image| gone.contains(image)) {
         library.discard_begun(image)?;
     }
-    let damaged = damaged.into_iter().filter(|(image, _)| deleted.contains(image)).map(|(_, path)| path);
-    for path in damaged.chain(deleted.iter().map(|image| library.manifest_file(*image))) {
+    for (_, path) in damaged.iter().filter(|(image, _)| gone.contains(image)) {
+        removed(path, |path| fs::remove_file(path))?;
+    }
+    // An image that still has a whole file needs its record.
+    let whole = BTreeSet::from_iter(all.iter().map(|(image, _)| image).chain(trash.keys()));
+    gone.retain(|image| deleted.contains(image) || !whole.contains(image));
+    for path in gone.iter().flat_map(|image| [library.manifest_file(*image), library.record_file(*image)]) {
         removed(&path, |path| fs::remove_file(path))?;
     }
-    Ok(Erased { count: deleted.len(), ..erased })
+    Ok(Erased { count: gone.len(), ..erased })
 }
 
 /// Those of these images that the directory lists, and those that are proven to be deleted.
@@ -144,6 +144,7 @@ async fn look_up(
     library: &Library,
     images: &BTreeSet<ImageId>,
 ) -> Result<(BTreeSet<ImageId>, BTreeSet<ImageId>), ClientError> {
+    let deletions = Deletions::of(library);
     let answers = stream::iter(images.iter().copied()).map(|image| async move {
         match me.client.ticket(me.user.clone(), image).timeout(me.timeout).await {
             Err(ClientError::Refused(Refusal::UnknownImage { .. })) => Ok(None),
@@ -159,7 +160,7 @@ async fn look_up(
     if unknown.is_empty() {
         return Ok((listed, unknown));
     }
-    let proven = Deletions::of(library).proven(me, &listed, &unknown).await?;
+    let proven = deletions.proven(me, &listed, &unknown).await?;
     Ok((listed, proven))
 }
 

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::Args;
 use serde_json::{Value, json};
 use veil_env::moment;
-use veil_peer::delete_images;
+use veil_peer::{UndeleteError, delete_images};
 use veil_types::{ImageId, one_line, text::best_matches};
 use veil_user::{KeptCopy, LoggedIn, Revocation, split_title};
 
@@ -102,15 +102,20 @@ pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteA
     anyhow::ensure!(!chosen.is_empty(), "no deleted image of yours is on offer. {NOT_KEPT}");
     chosen.sort_by_key(|copy| copy.undelete.receipt.image);
     chosen.dedup_by_key(|copy| copy.undelete.receipt.image);
-    veil_peer::undelete(&me, &chosen).await?;
-    let has_left =
-        |copy: &&&KeptCopy| !copy.has_last_title && split_title(&copy.undelete.receipt.title).0.is_some();
+    let result = match veil_peer::undelete(&me, &chosen).await {
+        Err(UndeleteError::User(error)) => return Err(error.into()),
+        result => result,
+    };
+    let has_left = |copy: &&&KeptCopy| {
+        copy.is_keeper && !copy.has_last_title && split_title(&copy.undelete.receipt.title).0.is_some()
+    };
     if let count @ 1.. = chosen.iter().filter(has_left).count() {
         complain(format_args!(
             "in no album now: {}. This device does not know the album at the time of the deletion; `veil album add` sets one",
             photos(count)
         ));
     }
+    result?;
     let images = Vec::from_iter(chosen.iter().map(|copy| copy.undelete.receipt.image));
     who.cluster.done(
         format_args!(

@@ -19,7 +19,7 @@ use super::Library;
 const FOLDER: &str = "records";
 
 impl Library {
-    pub(super) fn record_file(&self, image: ImageId) -> PathBuf {
+    pub(crate) fn record_file(&self, image: ImageId) -> PathBuf {
         self.hidden().join(FOLDER).join(image.to_string())
     }
 

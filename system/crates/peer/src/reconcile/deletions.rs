@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use veil_client::ClientError;
@@ -33,6 +33,10 @@ struct Seen {
 }
 
 impl Seen {
+    fn read(path: &Path) -> Self {
+        fs::read_to_string(path).ok().and_then(|text| Self::parse(&text)).unwrap_or_default()
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
         Some(Self {
@@ -79,8 +83,7 @@ pub struct Deletions {
 impl Deletions {
     pub fn of(library: &Library) -> Self {
         let path = library.hidden().join("kept");
-        let seen = fs::read_to_string(&path).ok().and_then(|text| Seen::parse(&text)).unwrap_or_default();
-        Self { path, seen, dismissed: BTreeSet::new() }
+        Self { seen: Seen::read(&path), path, dismissed: BTreeSet::new() }
     }
 
     /// Records all images that are `listed` now, and returns the deleted ones among those that the library holds.
@@ -115,15 +118,17 @@ impl Deletions {
         Ok(unknown)
     }
 
-    /// Those of the `unknown` images that were deleted. The directory must have been asked about them before. Nothing is
-    /// recorded, because a peer may be running.
+    /// Those of the `unknown` images that were deleted. The directory must have been asked about them since this evidence
+    /// was read. Nothing is recorded, because a peer may be running.
     pub async fn proven(
         mut self,
         me: &LoggedIn,
         listed: &BTreeSet<ImageId>,
         unknown: &BTreeSet<ImageId>,
     ) -> Result<BTreeSet<ImageId>, ClientError> {
-        if !self.seen.is_marked(&sessions(me).await?) {
+        let is_marked = self.seen.is_marked(&sessions(me).await?);
+        // A mark that the peer has made since then could be taken for this one.
+        if !is_marked || Seen::read(&self.path) != self.seen {
             self.seen.narrow(listed, &restores(me).await?);
         }
         Ok(unknown & &self.seen.images)

@@ -154,7 +154,7 @@ fn what_the_trash_promises_is_what_happens() {
 }
 
 #[test]
-fn a_photo_that_a_rollback_has_lost_is_not_erased() {
+fn a_photo_that_a_rollback_has_lost_is_not_erased_unless_it_is_damaged() {
     let mut healing = Healing::new();
     let seal = Step::User(Action::Seal { album: "Trip", whom: "ben" });
     [seal, Step::FallBehind, seal].into_iter().for_each(|step| healing.take(step));
@@ -162,6 +162,12 @@ fn a_photo_that_a_rollback_has_lost_is_not_erased() {
     healing.trial.roll_back(true);
     let told = healing.trial.done(KEEPER, "keepers erase anna");
     assert!(told["in_doubt"][0] == *healing.trial.ids[1] && healing.copy(KEEPER, 1).is_some(), "{told}");
+
+    // A file that was set aside brings nothing back, although it names its owner.
+    let path = healing.copy(KEEPER, 1).unwrap();
+    fs::rename(&path, path.with_added_extension("damaged")).unwrap();
+    let told = healing.trial.done(KEEPER, "keepers erase anna");
+    assert!(told["erased"] == 1 && !has_file(&healing.library(KEEPER), &healing.trial.ids[1]), "{told}");
 }
 
 #[test]
