@@ -102,6 +102,7 @@ class Api:
             self.walk(facade, self.crates[facade].root)
         # An item keeps the path under which it was released, so a rename with an alias changes no fact.
         known = {fact.split()[0] for fact in released if fact.split()[1] != "="}
+        self.labels = {path for path in known if re.fullmatch(r"\(\w+\)::\w+", path)}
         self.names = {item: min(paths, key=lambda path: path not in known) for item, paths in self.paths.items()}
         for item, name in self.names.items():
             self.facts |= {f"{path} = {name}" for path in self.paths[item] if path != name}
@@ -160,7 +161,10 @@ class Api:
     def name_of(self, item: Item) -> str:
         """A type without a public path is still part of the API if a signature mentions it."""
         if item not in self.names:
-            self.names[item] = f"({item.crate.root['name']})::{item['name']}"
+            own = f"({item.crate.root['name']})::{item['name']}"
+            # No program can tell which inner crate has it, so one that has moved keeps its label.
+            earlier = [label for label in self.labels if label.endswith(f")::{item['name']}")]
+            self.names[item] = earlier[0] if len(earlier) == 1 else own
             self.queue.append(item)
         return self.names[item]
 
