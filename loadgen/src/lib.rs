@@ -210,10 +210,10 @@ pub mod scenario {
     pub mod custom {
         pub use loadgen_scenario::{
             Custom,
-            client::{Answer, Client, Driving, Request, Response, Route},
+            client::{Client, Driving, Request, Response, Route},
             node::{Address, Node, Source},
             template::{Template, TemplateError, render_command},
-            workload::{Model, Workload},
+            workload::{Answer, Model, Workload},
         };
     }
 

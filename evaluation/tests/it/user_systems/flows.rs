@@ -199,9 +199,7 @@ fn a_job_whose_state_is_unknown_at_its_deadline_is_no_pass() {
         http.poll.request = "GET /job/{{ client % 10 }}"
         "#,
     );
-    run(&project, &Server::start(None), &[])
-        .exits(3)
-        .shows("reasons", "the poll at the deadline got no response");
+    run(&project, &Server::start(None), &[]).exits(3).shows("reasons", "no response");
 }
 
 #[test]

@@ -10,7 +10,8 @@ use loadgen_har::{Reference, Replay};
 use loadgen_run::DryRun;
 use loadgen_scenario::{
     Custom,
-    client::{Answer, Driving, Flow, NamedRequests},
+    client::{Driving, Flow, NamedRequests},
+    workload::Answer,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};

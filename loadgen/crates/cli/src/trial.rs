@@ -9,8 +9,8 @@ use loadgen_record::properties::Property;
 use loadgen_run::{DryRun, Redaction, RunOptions};
 use loadgen_scenario::{
     Custom, Inventory, Scenario, ScenarioText,
-    client::{Answer, Driving},
-    workload::{ModelSpec, TrialStep},
+    client::Driving,
+    workload::{Answer, ModelSpec, TrialStep},
 };
 use loadgen_workload::standard;
 use serde_json::Value;

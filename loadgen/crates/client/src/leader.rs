@@ -6,8 +6,8 @@ use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates};
 use loadgen_scenario::{
     Custom,
-    client::Answer,
     node::{Address, Source},
+    workload::Answer,
 };
 use parking_lot::Mutex;
 use serde_json::Value;

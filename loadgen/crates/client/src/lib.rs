@@ -23,11 +23,11 @@ use loadgen_cluster::{
 };
 use loadgen_scenario::{
     Custom,
-    client::{Answer, Driving, Flow, Timeouts},
+    client::{Driving, Flow, Timeouts},
     node::{Address, AddressError, Endpoint},
     secrets::Secrets,
     template::TemplateError,
-    workload::Function,
+    workload::{Answer, Function},
 };
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};

@@ -18,7 +18,7 @@ use loadgen_cluster::{
     launch::{Launch, Supervisor},
     sdk,
 };
-use loadgen_scenario::{Custom, client::Answer};
+use loadgen_scenario::{Custom, workload::Answer};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -10,7 +10,7 @@ use std::{
 
 use hyper::{HeaderMap, Uri, header::CONTENT_TYPE};
 use loadgen_cluster::{requests::Write, sdk};
-use loadgen_scenario::{client::Answer, secrets::Secrets};
+use loadgen_scenario::{secrets::Secrets, workload::Answer};
 use serde_json::Value;
 use url::form_urlencoded;
 

@@ -352,6 +352,11 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     fn end(&self) -> BoxFuture<'_, ()>;
 }
 
+/// [`Description::links`] if nothing is between the nodes. Runs store it.
+pub const DIRECT: &str = "direct";
+/// The same if the link proxy is.
+pub const PROXIED: &str = "every link through the link proxy";
+
 /// The description of a cluster.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Description {

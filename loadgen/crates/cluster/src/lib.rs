@@ -24,8 +24,8 @@ pub mod spec;
 pub mod supervision;
 
 pub use driver::{
-    CallControl, ClockControl, Cluster, Containers, Description, DiskControl, LinkControl, MachineControl,
-    NodeControl, NodeState, NodeStates, ProgramControl, Usage, WrongClock,
+    CallControl, ClockControl, Cluster, Containers, DIRECT, Description, DiskControl, LinkControl,
+    MachineControl, NodeControl, NodeState, NodeStates, PROXIED, ProgramControl, Usage, WrongClock,
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{

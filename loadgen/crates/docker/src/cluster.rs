@@ -239,7 +239,7 @@ impl Cluster for ContainerCluster {
             limits: Some(self.resources.options.limits).filter(|limits| *limits != NodeLimits::default()),
             links: match self.method {
                 Method::Proxy(_, description) => description,
-                _ => self.fabric.as_ref().map_or("direct", |fabric| fabric.name()),
+                _ => self.fabric.as_ref().map_or(loadgen_cluster::DIRECT, |fabric| fabric.name()),
             },
             cluster_bytes: None,
             container_names: self.nodes().iter().map(|node| (node.id, node.name.clone())).collect(),

@@ -27,8 +27,6 @@ use veil_types::{Member, NodeId};
 
 use crate::fabric::Fabric;
 
-/// How the report describes proxied links.
-pub(crate) const PROXIED: &str = "every link through the link proxy";
 /// The name of the port that probes connect to.
 pub(crate) const CLUSTER_PORT: &str = "cluster";
 
@@ -151,7 +149,7 @@ impl Routes {
 
 impl Fabric for Routes {
     fn name(&self) -> &'static str {
-        PROXIED
+        loadgen_cluster::PROXIED
     }
 
     fn links(&self) -> &Links {

@@ -55,7 +55,9 @@ pub use events::{Event, EventKind, read_events, write_events};
 pub use history::{EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, NamedCall};
 pub use latency::LatencyLog;
 pub use latency_lines::{LatencyLine, LatencyLines};
-pub use loadgen_cluster::{Containers, FIRST_DATABASE, FIRST_PEER, MemberKind, NodeLimits, process_name};
+pub use loadgen_cluster::{
+    Containers, DIRECT, FIRST_DATABASE, FIRST_PEER, MemberKind, NodeLimits, PROXIED, process_name,
+};
 pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};
 pub use merge::merge;

@@ -1,51 +1,15 @@
-//! The cluster of a scenario, and what callers ask about it, whichever system it runs.
+//! What callers ask about the cluster of a scenario, whichever system it runs.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use crate::{
-    Coordinator, Custom, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy, SlowDisk,
-    System,
+    Cluster,
     client::{Client, Driving, OperationNames, Request, Route},
     node::{Node, Source},
     rules::DataRule,
     secrets::Secrets,
     workload::Workload,
 };
-
-/// The cluster that a run starts.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Cluster {
-    /// The system that its nodes run.
-    pub system: System,
-    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
-    pub nodes: u32,
-    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
-    pub workers: u32,
-    /// How nodes are started.
-    pub driver: Driver,
-    /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
-    pub hosts: Vec<Host>,
-    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
-    pub tls: bool,
-    /// The resource limits of each node. They do not apply to processes.
-    pub limits: NodeLimits,
-    /// A node whose disk is slow, if one is.
-    pub slow_disk: Option<SlowDisk>,
-    /// How a node is chosen to seal an image.
-    pub policy: Policy,
-    /// How much longer each image occupies a sealing thread.
-    pub simulated_work: Duration,
-    /// Who assigns sealing tasks.
-    pub coordinator: Coordinator,
-    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
-    pub store: Option<Database>,
-    /// The executables of the nodes.
-    pub programs: NodePrograms,
-    /// The round trips between nodes, and to the clients.
-    pub distance: Distance,
-    /// Nodes, client and workload, if the system is [`System::Custom`].
-    pub custom: Option<Box<Custom>>,
-}
 
 impl Cluster {
     pub(crate) fn operation_names(&self) -> OperationNames {

@@ -41,11 +41,12 @@ mod tests;
 mod user_system;
 pub mod workload;
 
+use std::time::Duration;
+
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
 pub use client::legacy;
-pub use cluster::Cluster;
 pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
@@ -55,7 +56,7 @@ pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
 pub use load::{Arrival, FlowLoad, Images, Load, Origin, SplitError, Stage};
-pub use loadgen_cluster::{Driver, Host, LinkNeeds, NodeLimits, NodePrograms, SlowDisk};
+pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
 pub use member::Member;
 pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
@@ -129,6 +130,41 @@ impl Scenario {
     pub fn max_operations(&self) -> u64 {
         if self.checks_history() { Load::MAX_OPERATIONS } else { Load::MAX_UNCHECKED_OPERATIONS }
     }
+}
+
+/// The cluster that a run starts.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Cluster {
+    /// The system that its nodes run.
+    pub system: System,
+    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
+    pub nodes: u32,
+    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
+    pub workers: u32,
+    /// How nodes are started.
+    pub driver: Driver,
+    /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
+    pub hosts: Vec<Host>,
+    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
+    pub tls: bool,
+    /// The resource limits of each node. They do not apply to processes.
+    pub limits: NodeLimits,
+    /// A node whose disk is slow, if one is.
+    pub slow_disk: Option<SlowDisk>,
+    /// How a node is chosen to seal an image.
+    pub policy: Policy,
+    /// How much longer each image occupies a sealing thread.
+    pub simulated_work: Duration,
+    /// Who assigns sealing tasks.
+    pub coordinator: Coordinator,
+    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
+    pub store: Option<Database>,
+    /// The executables of the nodes.
+    pub programs: NodePrograms,
+    /// The round trips between nodes, and to the clients.
+    pub distance: Distance,
+    /// Nodes, client and workload, if the system is [`System::Custom`].
+    pub custom: Option<Box<Custom>>,
 }
 
 /// The checks and limits that a run has to pass.

@@ -5,8 +5,7 @@ use loadgen_client::{Answered, Op, shown};
 use loadgen_record::{Outcome, Reply};
 use loadgen_scenario::{
     Load, OperationKind,
-    client::Answer,
-    workload::{Draw, Function, Model, ModelSpec, NO_TOKEN, Objects, Workload},
+    workload::{Answer, Draw, Function, Model, ModelSpec, NO_TOKEN, Objects, Workload},
 };
 use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
 use serde_json::{Value, json};

@@ -3,8 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use loadgen_scenario::{
-    client::{Answer, Flow, Otherwise, Repeat},
+    client::{Flow, Otherwise, Repeat},
     template::{Template, TemplateError},
+    workload::Answer,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;

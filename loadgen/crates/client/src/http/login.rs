@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use loadgen_scenario::client::{Answer, Flow};
+use loadgen_scenario::{client::Flow, workload::Answer};
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 

@@ -29,11 +29,11 @@ use std::{
 use loadgen_cluster::requests::{Exchanged, RuleMatches, StatusCount, Timing, Traffic};
 use loadgen_scenario::{
     Custom,
-    client::{Answer, Flow, Request, RowOrder},
+    client::{Flow, Request, RowOrder},
     node::Endpoint,
     secrets::Secrets,
     template::{Template, TemplateError},
-    workload::ModelSpec,
+    workload::{Answer, ModelSpec},
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value};

@@ -2,9 +2,10 @@
 
 use hyper::header::{CONTENT_TYPE, HeaderName, SET_COOKIE};
 use loadgen_scenario::{
-    client::{Answer, Request},
+    client::Request,
     secrets::Secrets,
     template::{Template, TemplateError},
+    workload::Answer,
 };
 use serde_json::{Map, Value, json};
 

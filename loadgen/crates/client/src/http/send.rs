@@ -4,11 +4,7 @@ use std::{borrow::Cow, pin::pin, sync::Arc};
 
 use hyper::HeaderMap;
 use loadgen_cluster::requests::{Exchanged, Timing};
-use loadgen_scenario::{
-    client::{Answer, Expectation},
-    secrets::Secrets,
-    template::Template,
-};
+use loadgen_scenario::{client::Expectation, secrets::Secrets, template::Template, workload::Answer};
 use serde_json::{Map, Value, json};
 use tokio::{
     task::spawn_blocking,

@@ -48,7 +48,7 @@ use veil_types::NodeId;
 use self::{bypass::has_port, callers::Callers, monitor::Monitor};
 use crate::{
     fabric::Fabric,
-    routes::{CLUSTER_PORT, PROXIED, probe},
+    routes::{CLUSTER_PORT, probe},
 };
 
 pub use loadgen_cluster::spec::FOR_CLIENTS;
@@ -124,7 +124,7 @@ impl Gates {
 
 impl Fabric for Gates {
     fn name(&self) -> &'static str {
-        PROXIED
+        loadgen_cluster::PROXIED
     }
 
     fn links(&self) -> &Links {

@@ -398,7 +398,7 @@ impl Cluster for Processes {
     }
 
     fn describe(&self) -> Description {
-        let links = self.wiring.fabric.as_ref().map_or("direct", |fabric| fabric.name());
+        let links = self.wiring.fabric.as_ref().map_or(loadgen_cluster::DIRECT, |fabric| fabric.name());
         Description { links, server_version: self.system.version(), ..Description::default() }
     }
 

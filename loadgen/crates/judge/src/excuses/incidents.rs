@@ -119,8 +119,8 @@ pub enum Symptom<'a> {
     },
     /// A flow has polled in vain until its deadline.
     MissedDeadline {
-        /// The HTTP status of the last poll.
-        status: u16,
+        /// The HTTP status of the last poll, if it got a response.
+        status: Option<u16>,
         /// The lower latency of the last two polls, s.
         latency_s: f64,
         /// The lowest latency of any such poll, s.
@@ -199,11 +199,15 @@ pub(super) fn command_is_disturbed(incident: &Incident, hit: &Hit) -> bool {
     began <= hit.to.saturating_add(recovery) || last_success < hit.to
 }
 
+pub(super) fn poll_is_unanswered(incident: &Incident) -> bool {
+    matches!(incident.symptom, Symptom::MissedDeadline { status: None, .. })
+}
+
 pub(super) fn polls_overload(incident: &Incident) -> bool {
     let Symptom::MissedDeadline { status, latency_s, fastest_s, follows_overload } = incident.symptom else {
         return false;
     };
-    follows_overload || matches!(status, 429 | 503) || latency_s > QUEUED_S.max(SLOWDOWN * fastest_s)
+    follows_overload || matches!(status, Some(429 | 503)) || latency_s > QUEUED_S.max(SLOWDOWN * fastest_s)
 }
 
 #[cfg(test)]
@@ -274,7 +278,12 @@ mod tests {
             (200, 0.9, 0.02, true),
             (503, 0.0, 0.0, true),
         ] {
-            let symptom = Symptom::MissedDeadline { status, latency_s, fastest_s, follows_overload: false };
+            let symptom = Symptom::MissedDeadline {
+                status: Some(status),
+                latency_s,
+                fastest_s,
+                follows_overload: false,
+            };
             let excuse = explain(&Incident { member: None, at: Duration::from_secs(9), symptom }, &[]);
             assert_eq!(excuse.is_some(), is_excused, "{symptom:?}");
         }

@@ -79,6 +79,9 @@ enum Test {
     Limit(fn(&Broken) -> Option<String>),
 }
 
+/// The name of the excuse for a deadline that the polling itself may have caused to be missed.
+pub const OWN_POLLING: &str = "own_polling";
+
 /// A line in the table of excuses.
 pub struct Excuse {
     /// Its name.
@@ -98,7 +101,7 @@ const PROCESS_ENDS: Bound = Bound::Until("the process ends");
 const RUN_ENDS: Bound = Bound::Until("the run ends");
 
 /// All excuses. The first one that applies counts.
-pub const EXCUSES: [Excuse; 29] = [
+pub const EXCUSES: [Excuse; 30] = [
     Excuse {
         name: "disk_error",
         effect: Effect::Expected,
@@ -188,7 +191,15 @@ pub const EXCUSES: [Excuse; 29] = [
         test: Test::AfterFault(|incident, _| incidents::panics_about_connection(incident)),
     },
     Excuse {
-        name: "own_polling",
+        name: "unanswered_poll",
+        effect: Effect::Doubt,
+        scope: Scope::NoFault,
+        bound: RUN_ENDS,
+        about: "A flow misses its deadline, and its last poll got no response, so the state of the job is unknown.",
+        test: Test::Alone(incidents::poll_is_unanswered),
+    },
+    Excuse {
+        name: OWN_POLLING,
         effect: Effect::Doubt,
         scope: Scope::NoFault,
         bound: RUN_ENDS,
@@ -442,7 +453,11 @@ pub(crate) fn in_doubt(run: &Observations) -> Vec<Finding> {
                 Kind::WrongAnswer,
                 Rule::Property(source, Modality::Always),
                 format!("{subject} missed its deadline"),
-                "the polling may have overloaded the system; raise the step's `every`, or lower --rate",
+                if row.excuse == OWN_POLLING {
+                    "the polling may have overloaded the system; raise the step's `every`, or lower --rate"
+                } else {
+                    "its last poll got no response, so the state of the job is unknown"
+                },
             ),
         };
         let reason = Excuse::named(&row.excuse).map_or("unknown", |excuse| excuse.name);

@@ -82,7 +82,10 @@ impl Found {
             harm: found.harm,
             has_cause: found.cause.is_some(),
             needs_control: is_slowness || (is_late && found.trial > Some(0)),
-            stays_in_doubt: found.doubt.as_ref().is_some_and(|doubt| doubt.reason == "own_polling"),
+            stays_in_doubt: found
+                .doubt
+                .as_ref()
+                .is_some_and(|doubt| doubt.reason == crate::excuses::OWN_POLLING),
             text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
             trial: found.trial,
             doubted_fault: found.doubt.as_ref().and_then(|doubt| doubt.fault),

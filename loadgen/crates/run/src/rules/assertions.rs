@@ -87,16 +87,12 @@ pub(super) fn record(ledger: &mut Ledger, origin: &Origin, at_s: f64, line: &[u8
                 let Violation { operation, node, message, polls } = Violation::deserialize(content)?;
                 let origin = Origin { node: Some(node), name: Some(format!("n{node}")) };
                 let key = (Source::Response, &*operation, Modality::Always);
-                if let Some(Polls { status: None, .. }) = polls {
-                    ledger.doubt(key, &format!("the poll at the deadline got no response; {message}"));
-                    continue;
-                }
                 let excuse = polls.and_then(|Polls { status, latency_s, fastest_s }| {
                     let symptom = Symptom::MissedDeadline {
-                        status: status?,
+                        status,
                         latency_s,
                         fastest_s,
-                        follows_overload: ledger.in_doubt() > 0,
+                        follows_overload: ledger.missed_in_overload() > 0,
                     };
                     explain(&Incident { member: Some(node), at: Duration::from_secs_f64(at_s), symptom }, &[])
                 });

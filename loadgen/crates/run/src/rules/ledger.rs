@@ -117,9 +117,9 @@ impl Ledger {
         .add_to(&mut self.excused);
     }
 
-    /// How many incidents have only a doubt as their excuse.
-    pub(super) fn in_doubt(&self) -> u64 {
-        self.excused.iter().filter(|one| excuses::is_doubt(one)).map(|one| one.count).sum()
+    /// How many deadlines were missed while the polling may have overloaded the system.
+    pub(super) fn missed_in_overload(&self) -> u64 {
+        self.excused.iter().filter(|one| one.excuse == excuses::OWN_POLLING).map(|one| one.count).sum()
     }
 
     /// Records that a result is missing.

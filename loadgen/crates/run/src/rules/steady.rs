@@ -36,7 +36,7 @@ impl Rules {
 
     /// How many deadlines were missed while the polling may have overloaded the system.
     pub(crate) fn missed_in_overload(&self) -> u64 {
-        self.runner.ledger().in_doubt()
+        self.runner.ledger().missed_in_overload()
     }
 
     /// The violations in the logs and exit codes so far. They are recorded when the run ends.

@@ -15,7 +15,7 @@ pub use self::{
     flow::{Flow, FlowStep, Otherwise, Repeat},
     form::{Form, Upload},
     named::{NamedRequests, OperationNames},
-    request::{Answer, Expectation, HttpSettings, HttpVersion, Request, Response, RowOrder},
+    request::{Expectation, HttpSettings, HttpVersion, Request, Response, RowOrder},
     timeouts::Timeouts,
 };
 use self::{

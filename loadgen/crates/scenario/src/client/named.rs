@@ -9,7 +9,7 @@ use veil_types::text::folded;
 
 use crate::{
     OperationId, OperationKind,
-    document::{Invalid, Item},
+    document::{Invalid, Item, intern},
     workload::{Function, Model},
 };
 
@@ -133,15 +133,6 @@ pub(super) fn check_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'st
         Some(other) => Err(item.invalid(format!("there already is a request {other}"), "another name")),
         None => Ok(intern(name)),
     }
-}
-
-/// Names are static in the released API. Each is allocated once.
-pub(crate) fn intern(name: &str) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
-    names.insert(name);
-    name
 }
 
 fn intern_all(names: Vec<&'static str>) -> &'static [&'static str] {

@@ -4,9 +4,11 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use super::form::{self, Form, Upload};
 use crate::{
-    document::{Invalid, Item, Section, one_of},
+    document::{Invalid, Item, Section},
     keys::{REQUIRED, format::*, table},
+    node::port,
     template::{CONDITION, Template, encoding::Place},
+    workload::Answer,
 };
 
 /// The placeholders that a saved value or a table of data must not hide.
@@ -418,26 +420,4 @@ fn codes(item: &Item) -> Result<Vec<u32>, Invalid> {
 
 pub(super) fn expression(filters: &'static str, expected: &'static str) -> Format<Option<Template>> {
     text().read(move |item| Template::expression(item, filters, expected)).optional()
-}
-
-/// How an operation has ended, in Jepsen's words.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Answer {
-    /// It has taken effect.
-    Ok,
-    /// It has not, and never will.
-    Fail,
-    /// It may have, or still may.
-    Info,
-}
-
-/// The name of the port that a table names; by default, the first one.
-pub(crate) fn port(keys: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
-    let names: Vec<&str> = ports.iter().map(|(name, _)| name.as_str()).collect();
-    let Some(item) = keys.get("port") else { return Ok(names[0].to_owned()) };
-    match item.string(one_of(&names))? {
-        name if names.contains(&name) => Ok(name.to_owned()),
-        name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),
-    }
 }

@@ -2,7 +2,12 @@
 
 mod item;
 
-use std::{fmt::Display, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fmt::Display,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use toml::de::DeTable;
 use veil_types::text::quantity;
@@ -211,4 +216,13 @@ pub fn quoted(text: &str) -> String {
 /// A duration in TOML syntax: a string with units.
 pub fn time(length: Duration) -> String {
     quoted(&humantime::format_duration(length).to_string())
+}
+
+/// Names are static in the released API. Each is allocated once.
+pub(crate) fn intern(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
+    names.insert(name);
+    name
 }

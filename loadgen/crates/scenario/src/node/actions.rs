@@ -1,19 +1,12 @@
 //! The commands of an operator: `[node.faults]`, and the membership change of `[node.replace]`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use loadgen_cluster::{
-    operator::Action,
-    spec::{NodeSpec, Placement},
-};
-use serde_json::Value as Json;
-use veil_types::{NodeId, text::keyword};
+use loadgen_cluster::{operator::Action, spec::NodeSpec};
+use veil_types::text::keyword;
 
-use super::Address;
 use crate::{
-    Custom,
-    client::named::intern,
-    document::{Invalid, Item, Section},
+    document::{Invalid, Item, Section, intern},
     fault::FaultKind,
     keys::{REQUIRED, format::*, table},
     template::{Template, commands},
@@ -118,49 +111,5 @@ fn fault_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'static str, I
     match taken.iter().find(|other| keyword(other) == keyword(name)) {
         Some(other) => Err(item.invalid(format!("there already is a fault {other}"), "another name")),
         None => Ok(intern(name)),
-    }
-}
-
-impl Custom {
-    /// The commands of its own faults, and of membership changes.
-    #[doc(hidden)]
-    pub fn actions(&self) -> &[ActionCommand] {
-        &self.node.actions
-    }
-
-    /// What such a command knows of each node that the run has started.
-    #[doc(hidden)]
-    pub fn describe_placed(
-        &self,
-        placements: &[Placement],
-        containers: &BTreeMap<NodeId, String>,
-    ) -> Vec<Json> {
-        let describe = |(index, placement): (usize, &Placement)| {
-            let mut node = self.describe(index, &(placement.outside.to_string(), placement.ports.clone()));
-            node["peer_host"] = placement.host.to_string().into();
-            node["dir"] = placement.dir.as_str().into();
-            node["data"] = placement.data.as_str().into();
-            if let Some(name) = containers.get(&placement.id) {
-                node["container"] = name.as_str().into();
-            }
-            node
-        };
-        placements.iter().enumerate().map(describe).collect()
-    }
-
-    /// The same of nodes of which only the addresses are known.
-    #[doc(hidden)]
-    pub fn describe_all(&self, addresses: &[Address]) -> Vec<Json> {
-        addresses.iter().enumerate().map(|(index, address)| self.describe(index, address)).collect()
-    }
-
-    /// The placeholders of such a command. `target` and `leader` are indexes of `nodes`.
-    #[doc(hidden)]
-    pub fn action_context(&self, nodes: &[Json], target: usize, leader: Option<usize>) -> Json {
-        let mut context = self.context_among(nodes.to_vec(), target);
-        if let Some(leader) = leader {
-            context["leader"] = nodes[leader].clone();
-        }
-        context
     }
 }

@@ -1,9 +1,7 @@
 //! `[node]`: commands, an image, or the services of a Compose file.
 
 pub(crate) mod actions;
-mod compose;
-mod render;
-mod running;
+pub(crate) mod running;
 
 use std::{
     collections::BTreeMap,
@@ -24,8 +22,7 @@ pub use self::{
 };
 use self::{actions::ReplaceKeys, running::NAMES};
 use crate::{
-    client::request::port,
-    document::{Invalid, Item, Section},
+    document::{Invalid, Item, Section, one_of},
     keys::{self, Key, Scope, format::*, table},
     template::{Template, command, commands},
 };
@@ -508,4 +505,14 @@ fn targets(list: &Item) -> Result<Vec<String>, Invalid> {
 
 fn strings(list: &Item, expected: &str) -> Result<Vec<String>, Invalid> {
     list.array(expected)?.iter().map(|item| item.string(expected).map(str::to_owned)).collect()
+}
+
+/// The name of the port that a table names; by default, the first one.
+pub(crate) fn port(keys: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
+    let names: Vec<&str> = ports.iter().map(|(name, _)| name.as_str()).collect();
+    let Some(item) = keys.get("port") else { return Ok(names[0].to_owned()) };
+    match item.string(one_of(&names))? {
+        name if names.contains(&name) => Ok(name.to_owned()),
+        name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),
+    }
 }

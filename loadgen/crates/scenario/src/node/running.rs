@@ -1,17 +1,15 @@
 //! `node.address`: nodes that are already running.
 
-use serde_json::json;
 use url::{Host, Url};
 
 use crate::{
-    Custom,
     document::{Invalid, Item},
     template::{Template, TemplateError},
 };
 
 const EXPECTED: &str = "a URL or HOST:PORT, such as \"https://127.0.0.1:8443\"";
 
-pub(super) const NAMES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
+pub(crate) const NAMES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
 
 /// The host of a node, and its ports with their names.
 pub type Address = (String, Vec<(String, u16)>);
@@ -61,7 +59,7 @@ pub fn parse_url(text: &str, default_scheme: &str) -> Result<Url, String> {
 
 impl Endpoint {
     /// `ports` are those of `[node]`. The address replaces the number of the first.
-    fn parse(text: &str, ports: &[(String, Option<u16>)]) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, ports: &[(String, Option<u16>)]) -> Result<Self, String> {
         let url = parse_url(text, "tcp")?;
         if url.password().is_some() || !url.username().is_empty() {
             return Err("has a user name, which belongs in a header or the client's settings".to_owned());
@@ -106,19 +104,4 @@ pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)]) -> Result<Vec<T
         Ok(template)
     };
     items.into_iter().map(address).collect()
-}
-
-impl Custom {
-    /// Where its nodes are, if they are already running. Otherwise there are none.
-    ///
-    /// # Errors
-    /// If the template of an address does not give one.
-    #[doc(hidden)]
-    pub fn endpoints(&self) -> Result<Vec<Endpoint>, AddressError> {
-        let context = json!({ "vars": self.vars() });
-        let endpoint = |address: &Template| {
-            Endpoint::parse(&address.render(&context)?, &self.node.ports).map_err(AddressError::Invalid)
-        };
-        self.node.addresses.iter().map(endpoint).collect()
-    }
 }

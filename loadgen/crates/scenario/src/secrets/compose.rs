@@ -9,7 +9,7 @@ use std::{
 use loadgen_cluster::compose::ComposeOptions;
 use serde_json::Value;
 
-use super::{Custom, DISCOVERED, Names, embedded};
+use super::{Names, Secrets, embedded};
 
 /// In a project, a name that ends with one of these words is that of a secret too.
 const LAST_WORDS: &str = "key keys salt pepper requirepass masterauth";
@@ -39,15 +39,10 @@ const MIN_LINE: usize = 8;
 /// A larger file is data, bytes.
 const MAX_FILE: u64 = 64 << 10;
 
-impl Custom {
-    /// Adds the secrets of its Compose project to its [own](Self::secrets).
-    #[doc(hidden)]
-    pub fn discover_secrets(&mut self, project: &ComposeOptions) {
-        let found = Search { names: self.secrets().names, ..Search::default() }.run(project);
-        let vars = self.verbatim.entry("vars").or_insert_with(|| toml::Table::new().into());
-        if let Some(vars) = vars.as_table_mut() {
-            vars.insert(DISCOVERED.to_owned(), found.into());
-        }
+impl Secrets {
+    /// The secrets of a project, where the names that these were marked with count too.
+    pub(crate) fn of_project(self, project: &ComposeOptions) -> Vec<String> {
+        Search { names: self.names, ..Search::default() }.run(project)
     }
 }
 

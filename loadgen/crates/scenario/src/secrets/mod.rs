@@ -12,7 +12,6 @@ use toml::{Table, Value};
 
 pub use self::outline::outline;
 use crate::{
-    Custom,
     document::{Invalid, Item},
     template::{Template, encoding::url_component},
 };
@@ -324,7 +323,14 @@ fn mentions(template: &str, name: &str) -> bool {
     })
 }
 
-impl Custom {
+/// The tables that describe a user's own system, as they were read.
+pub(crate) struct Tables<'a> {
+    pub(crate) verbatim: &'a Table,
+    /// Whether its nodes are already running, and so outlive the run.
+    pub(crate) is_running: bool,
+}
+
+impl Tables<'_> {
     fn redact(&self) -> (Table, Redactor) {
         let mut tables = self.verbatim.clone();
         let marked = tables.get("client").and_then(|client| client.get("secrets")?.as_array());
@@ -332,7 +338,7 @@ impl Custom {
         let mut redactor = Redactor { names: Names { marked }, ..Redactor::default() };
         // What `[node]` spells out belongs to nodes that only exist for this run.
         for (name, literals) in [
-            ("node", self.node.is_running()),
+            ("node", self.is_running),
             ("client", true),
             ("workload", true),
             ("check", true),
@@ -352,19 +358,18 @@ impl Custom {
         (tables, redactor)
     }
 
-    /// The same system, with environment variables in the place of its secrets when it is written.
-    pub(crate) fn redacted(&self) -> Self {
-        Self { verbatim: self.redact().0, ..self.clone() }
+    /// The same, with environment variables in the place of secrets.
+    pub(crate) fn redacted(&self) -> Table {
+        self.redact().0
     }
 
-    /// The environment variables that a redacted copy of its scenario needs.
-    pub(crate) fn secret_variables(&self) -> BTreeMap<String, String> {
+    /// The environment variables that a redacted copy needs.
+    pub(crate) fn variables(&self) -> BTreeMap<String, String> {
         self.redact().1.moved
     }
 
-    /// Its secrets, and those that it takes from the environment.
-    #[doc(hidden)]
-    pub fn secrets(&self) -> Secrets {
+    /// Their secrets, and those that they take from the environment.
+    pub(crate) fn secrets(&self) -> Secrets {
         let (tables, Redactor { names, moved, sensitive }) = self.redact();
         let text = tables.to_string();
         let mut secrets = Secrets { values: Vec::new(), names: names.clone() };

@@ -4,8 +4,12 @@ use std::sync::Arc;
 
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
-use super::{COMPOSE_TIMEOUT, Probe};
-use crate::{Custom, client::Driving, template::TemplateError};
+use super::Custom;
+use crate::{
+    client::Driving,
+    node::{COMPOSE_TIMEOUT, Probe},
+    template::TemplateError,
+};
 
 impl Custom {
     /// The numbers in the description of a client that names this machine. Host and port may be separate arguments.

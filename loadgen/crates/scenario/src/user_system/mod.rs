@@ -1,5 +1,8 @@
 //! A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
 
+mod compose;
+mod redaction;
+mod render;
 #[cfg(test)]
 mod tests;
 
@@ -54,7 +57,7 @@ pub struct Custom {
     /// Whether programs get a file for assertions.
     #[doc(hidden)]
     pub collects_assertions: bool,
-    pub(crate) verbatim: Table,
+    verbatim: Table,
 }
 
 impl Custom {
@@ -190,7 +193,7 @@ fn resolve(key: &str, value: &Value) -> Result<Value, TemplateError> {
 }
 
 /// The same for a table. A value whose environment variable is not set is undefined.
-pub(crate) fn resolved(vars: &Table) -> Table {
+fn resolved(vars: &Table) -> Table {
     let own = vars.iter().filter(|(name, _)| *name != secrets::DISCOVERED);
     own.filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?))).collect()
 }

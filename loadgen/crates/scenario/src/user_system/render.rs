@@ -8,12 +8,12 @@ use loadgen_cluster::{
     spec::{Incarnation, NodeSpec, Placement, Ready},
 };
 use serde_json::{Map, Value as Json, json};
+use veil_types::NodeId;
 
-use super::{Address, Probe, Settings, Source, running::NAMES};
+use super::{Custom, resolved};
 use crate::{
-    Custom,
+    node::{ActionCommand, Address, AddressError, Endpoint, Probe, Settings, Source, running::NAMES},
     template::{Template, TemplateError, render_command},
-    user_system::resolved,
 };
 
 impl Custom {
@@ -24,7 +24,7 @@ impl Custom {
     }
 
     /// An element of the placeholder `nodes`.
-    pub(super) fn describe(&self, index: usize, (host, ports): &Address) -> Json {
+    fn describe(&self, index: usize, (host, ports): &Address) -> Json {
         let ports: Map<_, _> = ports.iter().map(|(name, port)| (name.clone(), json!(port))).collect();
         let mut vars = self.vars();
         vars.extend(
@@ -33,7 +33,7 @@ impl Custom {
         json!({ "id": index + 1, "name": NAMES[index], "host": host, "port": ports, "vars": vars })
     }
 
-    pub(super) fn context_among(&self, nodes: Vec<Json>, index: usize) -> Json {
+    fn context_among(&self, nodes: Vec<Json>, index: usize) -> Json {
         let mut others = nodes.clone();
         let mut context = others.remove(index);
         context["nodes"] = nodes.into();
@@ -139,6 +139,61 @@ impl Custom {
             stop_timeout: node.stop_timeout,
             ..NodeSpec::new(commands(|settings| &settings.commands)?, ready)
         })
+    }
+
+    /// The commands of its own faults, and of membership changes.
+    #[doc(hidden)]
+    pub fn actions(&self) -> &[ActionCommand] {
+        &self.node.actions
+    }
+
+    /// What such a command knows of each node that the run has started.
+    #[doc(hidden)]
+    pub fn describe_placed(
+        &self,
+        placements: &[Placement],
+        containers: &BTreeMap<NodeId, String>,
+    ) -> Vec<Json> {
+        let describe = |(index, placement): (usize, &Placement)| {
+            let mut node = self.describe(index, &(placement.outside.to_string(), placement.ports.clone()));
+            node["peer_host"] = placement.host.to_string().into();
+            node["dir"] = placement.dir.as_str().into();
+            node["data"] = placement.data.as_str().into();
+            if let Some(name) = containers.get(&placement.id) {
+                node["container"] = name.as_str().into();
+            }
+            node
+        };
+        placements.iter().enumerate().map(describe).collect()
+    }
+
+    /// The same of nodes of which only the addresses are known.
+    #[doc(hidden)]
+    pub fn describe_all(&self, addresses: &[Address]) -> Vec<Json> {
+        addresses.iter().enumerate().map(|(index, address)| self.describe(index, address)).collect()
+    }
+
+    /// The placeholders of such a command. `target` and `leader` are indexes of `nodes`.
+    #[doc(hidden)]
+    pub fn action_context(&self, nodes: &[Json], target: usize, leader: Option<usize>) -> Json {
+        let mut context = self.context_among(nodes.to_vec(), target);
+        if let Some(leader) = leader {
+            context["leader"] = nodes[leader].clone();
+        }
+        context
+    }
+
+    /// Where its nodes are, if they are already running. Otherwise there are none.
+    ///
+    /// # Errors
+    /// If the template of an address does not give one.
+    #[doc(hidden)]
+    pub fn endpoints(&self) -> Result<Vec<Endpoint>, AddressError> {
+        let context = json!({ "vars": self.vars() });
+        let endpoint = |address: &Template| {
+            Endpoint::parse(&address.render(&context)?, &self.node.ports).map_err(AddressError::Invalid)
+        };
+        self.node.addresses.iter().map(endpoint).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use toml::Table;
 use self::commands::CommandKeys;
 pub use self::{
     commands::Commands,
-    models::{Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep, Workload},
+    models::{Answer, Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep, Workload},
 };
 use crate::{
     document::Invalid,

@@ -10,8 +10,8 @@ use loadgen_client::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op
 use loadgen_record::{Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic};
 use loadgen_scenario::{
     Custom, Load, OperationId,
-    client::{Answer, Flow, NamedRequests, Route},
-    workload::{ModelSpec, Workload},
+    client::{Flow, NamedRequests, Route},
+    workload::{Answer, ModelSpec, Workload},
 };
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};

@@ -9,10 +9,7 @@ use std::{
 use futures_util::future::join_all;
 use loadgen_client::{CustomClient, Op};
 use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
-use loadgen_scenario::{
-    OperationKind,
-    client::{Answer, Timeouts},
-};
+use loadgen_scenario::{OperationKind, client::Timeouts, workload::Answer};
 use tokio::time::{Instant, sleep};
 
 use super::{PAUSE, UserSystem, final_reads::Read};

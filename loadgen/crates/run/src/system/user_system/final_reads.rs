@@ -15,8 +15,8 @@ use loadgen_record::{
 };
 use loadgen_scenario::{
     OperationKind,
-    client::{Answer, Timeouts},
-    workload::Ending,
+    client::Timeouts,
+    workload::{Answer, Ending},
 };
 use loadgen_workload::standard;
 use serde_json::Value;

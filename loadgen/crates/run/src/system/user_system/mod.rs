@@ -22,8 +22,8 @@ use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem, statuses};
 use loadgen_scenario::{
     Custom, Load, Scenario,
-    client::{Answer, Route},
-    workload::ModelSpec,
+    client::Route,
+    workload::{Answer, ModelSpec},
 };
 use loadgen_workload::standard;
 use parking_lot::Mutex;

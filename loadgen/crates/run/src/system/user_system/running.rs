@@ -144,7 +144,7 @@ impl Cluster for RunningNodes {
     }
 
     fn describe(&self) -> Description {
-        Description { links: "direct", ..Description::default() }
+        Description { links: loadgen_cluster::DIRECT, ..Description::default() }
     }
 
     fn end(&self) -> BoxFuture<'_, ()> {

@@ -19,7 +19,7 @@ use std::sync::LazyLock;
 
 pub use self::{
     mutex::NO_TOKEN,
-    spec::{Draw, Ending, Function, ModelSpec, Objects, TrialStep, Workload},
+    spec::{Answer, Draw, Ending, Function, ModelSpec, Objects, TrialStep, Workload},
 };
 use crate::OperationKind;
 

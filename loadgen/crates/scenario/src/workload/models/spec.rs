@@ -4,7 +4,7 @@ use rand::{Rng, RngExt as _};
 use serde_json::Value;
 
 use super::{Model, SPECS};
-use crate::{OperationKind, client::Answer};
+use crate::OperationKind;
 
 /// All that the generator, a run and `try` know about a workload. Its checker has the same name.
 #[derive(Debug, Clone, Copy)]
@@ -230,6 +230,18 @@ pub struct Workload {
 
 /// The maximum number of reads and writes in a transaction.
 pub(super) const MAX_STEPS: u64 = 4;
+
+/// How an operation has ended, in Jepsen's words.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Answer {
+    /// It has taken effect.
+    Ok,
+    /// It has not, and never will.
+    Fail,
+    /// It may have, or still may.
+    Info,
+}
 
 #[cfg(test)]
 mod tests {
