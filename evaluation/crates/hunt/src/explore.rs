@@ -49,6 +49,8 @@ struct Hunt<'a> {
     began: Instant,
     /// What it is doing, in words, and since when.
     activity: (String, Instant),
+    /// When a run last began or reached a step. A control has many steps, and one activity.
+    last_step: Instant,
     /// How many runs in a row could not be made.
     errors: u32,
     /// What has kept it from choosing a trial.
@@ -79,6 +81,7 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
         progress,
         began,
         activity,
+        last_step: began,
         errors: 0,
         fatal: None,
         failures: Vec::new(),
@@ -159,7 +162,10 @@ impl Chooser for Trials<'_, '_> {
 impl Hunt<'_> {
     fn show(&mut self, activity: Option<String>) {
         if let Some(activity) = activity {
-            self.activity = (activity, Instant::now());
+            self.last_step = Instant::now();
+            if activity != self.activity.0 {
+                self.activity = (activity, self.last_step);
+            }
         }
         let summary = &mut self.search.summary;
         summary.seconds = self.began.elapsed().as_secs_f64();
@@ -186,7 +192,7 @@ impl Hunt<'_> {
             + plan::warmup(&known.base.load);
         if self.pool.is_interrupted.get()
             || self.fatal.is_some()
-            || (left.is_zero() && self.activity.1.elapsed() > overtime)
+            || (left.is_zero() && self.last_step.elapsed() > overtime)
         {
             self.pool.cancel();
             return None;
