@@ -20,7 +20,8 @@ pub(super) fn list(mutants: &[Mutant]) -> String {
     };
     let head = ["mutant", "breaks", "scenario", "what is broken"].map(str::to_owned);
     let rows: Vec<_> = std::iter::once(head).chain(mutants.iter().map(line)).collect();
-    terminal::table(&rows) + "\n"
+    // Scripts expect one line for each bug, so this table is not wrapped.
+    loadgen_console::table::lines(&rows, |_| false).iter().map(|line| format!("  {line}\n")).collect()
 }
 
 fn invariant(number: Option<u8>) -> String {
