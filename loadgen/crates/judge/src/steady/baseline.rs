@@ -16,6 +16,8 @@ use super::answers::{Answers, SLOW_S};
 
 /// The default of `pass.error_tolerance`.
 const ERROR_TOLERANCE: f64 = 0.1;
+/// The share of its successes that an operation may lose by default if it can fail without a fault, as by a conflict.
+const CONFLICT_TOLERANCE: f64 = 0.5;
 /// The default of `pass.latency_tolerance`.
 pub const SLOWDOWN: f64 = 10.0;
 /// Fewer failures than this do not show an outage.
@@ -55,9 +57,9 @@ impl Tolerance {
     /// Both defaults.
     pub const DEFAULT: Self = Self { errors: ERROR_TOLERANCE, latency: Some(SLOWDOWN) };
 
-    /// That of an operation after a trial. Those of a built-in system are refused more often as its data ages.
+    /// That of an operation after a trial. How often those of a built-in system fail depends on its data.
     pub fn after_trial(scenario: &Scenario) -> Self {
-        let usual = if !scenario.cluster.is_built_in() { ERROR_TOLERANCE } else { 1.0 };
+        let usual = if scenario.cluster.is_built_in() { CONFLICT_TOLERANCE } else { ERROR_TOLERANCE };
         Self {
             errors: scenario.pass.error_tolerance.unwrap_or(usual),
             latency: scenario.pass.latency_tolerance,
@@ -69,11 +71,24 @@ impl Tolerance {
         self.errors >= 1.0 && self.latency.is_none()
     }
 
-    /// How many successes in a row clear a request that never failed before.
+    /// How many successes in a row clear a request that never failed before, at the default tolerance or this lower one.
     pub(super) fn successes(self) -> u64 {
-        (Confidence::High.evidence() / evidence(Count { all: 1, bad: 0 }, self.errors.min(ERROR_TOLERANCE)))
-            .ceil() as u64
+        successes(self.errors.min(ERROR_TOLERANCE))
     }
+
+    /// How many answers make a baseline. A built-in system has rare operations, which would delay its first fault.
+    pub(super) fn baseline_size(self, scenario: &Scenario) -> u64 {
+        match scenario.pass.error_tolerance.or(self.latency) {
+            _ if self.is_any() => 0,
+            None if scenario.cluster.is_built_in() => successes(self.errors),
+            _ => self.successes(),
+        }
+    }
+}
+
+/// How many successes in a row show that the error rate is below a limit.
+fn successes(limit: f64) -> u64 {
+    (Confidence::High.evidence() / evidence(Count { all: 1, bad: 0 }, limit)).ceil() as u64
 }
 
 /// Some answers, and how many of them were bad.
@@ -153,9 +168,12 @@ impl Baseline {
         self.so_far = self.so_far.plus(Count { all: answers.ok + answers.failed, bad: answers.failed });
     }
 
-    /// Whether it has no errors, and enough answers for that to be no luck.
-    pub(super) fn is_flawless(&self, tolerance: Tolerance) -> bool {
-        self.start.bad == 0 && self.start.all >= tolerance.successes()
+    /// The tolerance of an operation that may conflict. It only gets the `usual` one if it has been flawless beyond luck.
+    pub(super) fn with_conflicts(&self, usual: Tolerance) -> Tolerance {
+        if self.start.bad == 0 && self.start.all >= usual.successes() {
+            return usual;
+        }
+        Tolerance { errors: CONFLICT_TOLERANCE * (1.0 - self.start.share()), ..usual }
     }
 
     pub(super) fn has_more_errors_than(&self, other: &Self) -> bool {

@@ -58,10 +58,11 @@ struct Expected {
 
 impl Expected {
     fn compare(&self, answers: &Answers, confidence: Confidence) -> Comparison {
-        let any = Tolerance { errors: 1.0, latency: None };
-        let baseline =
-            self.baseline.filter(|baseline| !self.may_conflict || baseline.is_flawless(self.tolerance));
-        let tolerance = baseline.map_or(any, |_| self.tolerance);
+        let tolerance = match self.baseline {
+            None => Tolerance { errors: 1.0, latency: None },
+            Some(baseline) if self.may_conflict => baseline.with_conflicts(self.tolerance),
+            Some(_) => self.tolerance,
+        };
         // The trials of a data store are short, so between them its test begins at the first error.
         let is_flawless = self.may_conflict
             && confidence == Confidence::Provisional
@@ -131,9 +132,8 @@ impl<'a> Endpoints<'a> {
         self.entries(|one| {
             let Answers { ok, failed, .. } = Answers::at(period, (one.endpoint.0, None));
             one.baseline.is_none()
-                && !one.tolerance.is_any()
                 && !one.is_conditional
-                && ok + failed < one.tolerance.successes()
+                && ok + failed < one.tolerance.baseline_size(self.scenario)
         })
     }
 
@@ -286,6 +286,18 @@ mod tests {
         endpoints.map(|at| (at, answers(at))).collect()
     }
 
+    /// The same with one operation that only the second node gets, and that fails only after its first success.
+    fn at_one_node(scenario: &Scenario, name: &str, (ok, failed): (u64, u64)) -> Vec<(Endpoint, Answers)> {
+        let mut all = period(scenario, &[name], ok, failed);
+        all.retain(|((id, node), _)| scenario.operation_name(*id) != name || *node == Some(1));
+        all.iter_mut().for_each(|(_, one)| one.relapses = one.failed);
+        all
+    }
+
+    fn built_in() -> Scenario {
+        Scenario::parse("version = 1\nload.stages = [{ for = '1s', rate = 9 }]", "a.toml").unwrap()
+    }
+
     fn reliable(scenario: &Scenario) -> Endpoints<'_> {
         let mut endpoints = Endpoints::new(scenario);
         endpoints.learn(&period(scenario, &[], 0, 0));
@@ -331,6 +343,42 @@ mod tests {
                 endpoints.conclude(&period(&scenario, &[name], ok, 20), Confidence::Provisional).is_empty()
             });
             assert_eq!(works, [false, true], "{name}");
+        }
+    }
+
+    #[test]
+    fn a_baseline_takes_as_many_answers_as_its_tolerance_needs() {
+        for (scenario, name, enough) in [
+            (scenario(STORE), "add", 44),
+            (scenario(&format!("{STORE}\npass.error_tolerance = '100%'")), "add", 0),
+            (built_in(), "view", 7),
+        ] {
+            let is_enough = |ok: &u64| {
+                Endpoints::new(&scenario)
+                    .wanted_for_baseline(&at_one_node(&scenario, name, (*ok, 0)))
+                    .is_empty()
+            };
+            assert_eq!((0..99).find(is_enough), Some(enough));
+            assert!(!reliable(&scenario).is_demanding());
+        }
+    }
+
+    #[test]
+    fn an_operation_that_may_conflict_has_to_keep_half_of_its_successes() {
+        for (scenario, name, before, now, expected) in [
+            (scenario(STORE), "add", (90, 10), (60, 40), None),
+            (scenario(STORE), "add", (90, 10), (10, 90), Some(State::Failing)),
+            (scenario(STORE), "add", (100, 100), (60, 140), None),
+            (scenario(STORE), "add", (100, 100), (10, 190), Some(State::Failing)),
+            (scenario(STORE), "add", (90, 10), (1, 0), Some(State::Unknown)),
+            (scenario(STORE), "add", (9, 0), (10, 90), Some(State::Failing)),
+            (built_in(), "view", (99, 0), (70, 30), None),
+            (built_in(), "view", (99, 0), (10, 90), Some(State::Failing)),
+        ] {
+            let mut endpoints = Endpoints::new(&scenario);
+            endpoints.learn(&at_one_node(&scenario, name, before));
+            let found = endpoints.conclude(&at_one_node(&scenario, name, now), Confidence::High);
+            assert_eq!(found.first().map(|one| one.state), expected, "{name}: {before:?}, {now:?}");
         }
     }
 }

@@ -22,7 +22,7 @@ table! {
             list(choice(&Implied::ALL, Implied::name)).read(implied).or_value(Implied::ALL.into()).by_default("all")
             => Vec::from_iter(pass.implied.iter().map(|implied| implied.name()));
         /// by how much faults may raise the error rate of a request [for good](verdict.md#as-well-as-before)
-        error_tolerance: Option<f64> = number().read(error_tolerance).optional().by_default("10 % after a trial")
+        error_tolerance: Option<f64> = number().read(error_tolerance).optional().by_default("10 % after a trial; 50 % for a built-in system")
             => pass.error_tolerance;
         /// how many times slower they may leave it
         latency_tolerance: Option<f64> = number().read(latency_tolerance).optional().by_default("10 in a hunt")
