@@ -3,7 +3,7 @@
 use std::{cell::Cell, time::Duration};
 
 use loadgen_judge::steady::{Answers, Confidence, Endpoint, Endpoints, cured_by_pause};
-use loadgen_record::trials::State;
+use loadgen_record::trials::{State, Unsteady};
 use loadgen_scenario::{Arrival, Load, OperationId};
 use loadgen_workload::generator::{
     REPORT_PERIOD,
@@ -256,12 +256,15 @@ impl Steady<'_> {
             self.pause_load(true);
             self.watch(endpoints, Confidence::Provisional, limit / 6, false).await;
             let fine = endpoints.seem_fine(&self.observed().answers);
+            let was_fine = |one: &Unsteady| fine.contains(&(one.subject.clone(), one.node));
             self.pause_load(false);
+            // Its time under load is up, and the pause has changed nothing.
+            if pauses == 1 && !found.iter().any(was_fine) {
+                break;
+            }
             found = self.watch(endpoints, confidence, limit / 6, true).await;
-            for one in found.iter_mut().filter(|one| one.state != State::Unknown) {
-                if fine.contains(&(one.subject.clone(), one.node)) {
-                    one.state = State::Overloaded;
-                }
+            for one in found.iter_mut().filter(|one| one.state != State::Unknown && was_fine(one)) {
+                one.state = State::Overloaded;
             }
         }
         found
