@@ -7,13 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_cluster::sdk::{self, MAX_DETAIL};
+use loadgen_cluster::sdk::{self, MAX_DETAIL, MAX_REPORTED};
 use loadgen_scenario::secrets::Secrets;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-
-/// How many wrong answers to one operation a client reports.
-const MAX_REPORTED: u64 = 10_000;
 
 /// The folder for the assertions of a node's clients. `nodes` is that with the logs.
 pub(super) fn folder_of(nodes: &Path, node: usize) -> PathBuf {

@@ -4,6 +4,8 @@ use std::{fs, io, path::Path};
 
 /// The maximum length of a counter-example or an output, characters.
 pub const MAX_DETAIL: usize = 1000;
+/// How many wrong answers of one node to one operation a client reports.
+pub const MAX_REPORTED: u64 = 10_000;
 /// The folder of a run directory with a folder for each source. It is removed when the run ends.
 pub const ROOT: &str = "sdk";
 /// Where a container sees its folder.

@@ -1,5 +1,6 @@
 //! The findings of the user's own rules.
 
+use loadgen_cluster::sdk::MAX_REPORTED;
 use loadgen_record::{
     properties::{Modality, Property, Source, Status},
     quantity::thousands,
@@ -54,9 +55,11 @@ fn of(is_complete: bool, panic_in: fn(&str) -> Option<String>, property: &Proper
     let place = property.origin.as_ref().map(|origin| format!(" in {origin}")).unwrap_or_default();
     let time = at_s.map(|at_s| format!(" at {at_s:.1} s")).unwrap_or_default();
     let text = format!("{what}{place}{time}: {}", quote(property));
+    let bound =
+        if *source == Source::Response && property.failures >= MAX_REPORTED { "at least " } else { "" };
     Some(Finding {
         title: (property.failures > 1 && !is_eventual)
-            .then(|| format!("{} × {text}", thousands(property.failures))),
+            .then(|| format!("{bound}{} × {text}", thousands(property.failures))),
         // It tells the panics apart that one log pattern matches.
         cause: property.detail.as_deref().filter(|_| *source == Source::Log).and_then(panic_in),
         variant: Some(Variant::Property(name.clone())),
