@@ -1,7 +1,8 @@
 //! Where the way in which a run was made may distort its figures or its verdict.
 
 use evaluation_run::RunDirectory;
-use loadgen_record::{DIRECT, PROXIED, limit::was_overloaded};
+use loadgen_judge::{excuses, search::exits_to_control};
+use loadgen_record::{DIRECT, PROXIED, PROXIED_TO_HOSTS, PROXIED_UNFILTERED, limit::was_overloaded};
 use loadgen_scenario::{
     Driver, Scenario,
     fault::{Capability, ProcessState},
@@ -13,56 +14,95 @@ const POWER_CUT_CLOSES: &str = "a power cut may close the connections of these n
                                 node.network = \"isolated\" prevents that";
 const BUSY_MACHINE: &str = "this machine had no CPU time left, and this run cannot tell whether the system or other programs used it; \
                             if a limit is exceeded, repeat the run on a quiet machine";
+const COINCIDING_EXIT: &str = "a member has exited after a fault, and this run cannot tell whether that was the cause; repeat it with \
+                               --no-faults, where any exit is a crash";
 
 /// Those that apply to a run.
 pub fn of(run: &RunDirectory) -> impl Iterator<Item = String> {
     let is_busy = !run.scenario.pass.limits.is_empty()
-        && !loadgen_judge::excuses::can_detect_starvation(&run.scenario, &run.manifest.driver)
+        && !excuses::can_detect_starvation(&run.scenario, &run.manifest.driver)
         && was_overloaded(&run.machine, &(0.0..run.end_s()));
-    let of_driver = if run.manifest.driver == Driver::Process.name() {
-        of_processes(&run.scenario, run.manifest.links.as_deref())
-    } else {
-        None
-    };
-    of_driver.into_iter().chain(is_busy.then_some(BUSY_MACHINE)).map(str::to_owned)
+    let all = [
+        of_driver(&run.scenario, &run.manifest.driver, run.manifest.links.as_deref()),
+        is_busy.then_some(BUSY_MACHINE),
+        exits_to_control(&run.excused).map(|_| COINCIDING_EXIT),
+    ];
+    all.into_iter().flatten().map(str::to_owned)
 }
 
-/// What the driver `process` cannot reproduce with these links.
-fn of_processes(scenario: &Scenario, links: Option<&str>) -> Option<&'static str> {
+/// What a driver cannot reproduce with these links.
+fn of_driver(scenario: &Scenario, driver: &str, links: Option<&str>) -> Option<&'static str> {
     let cluster = &scenario.cluster;
     let mut kinds = scenario.faults.iter().filter(|fault| fault.target.is_nodes()).map(|fault| &fault.kind);
     match links? {
-        DIRECT if !cluster.is_isolated() => {
+        DIRECT if driver == Driver::Process.name() && !cluster.is_isolated() => {
             kinds.any(|kind| kind.capability() == Capability::Power).then_some(POWER_CUT_CLOSES)
         }
-        PROXIED if cluster.nodes > 1 && cluster.names_leader() => kinds
-            .any(|kind| {
-                kind.process_state() == ProcessState::Killed && kind.capability() != Capability::Power
-            })
-            .then_some(KILL_BEHIND_PROXY),
+        PROXIED | PROXIED_TO_HOSTS | PROXIED_UNFILTERED if cluster.nodes > 1 && cluster.names_leader() => {
+            kinds
+                .any(|kind| {
+                    kind.process_state() == ProcessState::Killed && kind.capability() != Capability::Power
+                })
+                .then_some(KILL_BEHIND_PROXY)
+        }
         _ => None,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use evaluation_synthetic::SyntheticRun;
+    use loadgen_record::{MachineMetric, MachineSample, excused::Excused};
+
     use super::*;
 
     #[test]
     fn a_run_says_which_fault_its_driver_only_imitates() {
-        for (links, fault, expected) in [
-            (DIRECT, "kill", None),
-            (PROXIED, "kill", Some(KILL_BEHIND_PROXY)),
-            (PROXIED, "pause", None),
-            (PROXIED, "power_cut", None),
-            (DIRECT, "power_cut", Some(POWER_CUT_CLOSES)),
+        for (driver, links, fault, expected) in [
+            ("process", DIRECT, "kill", None),
+            ("process", PROXIED, "kill", Some(KILL_BEHIND_PROXY)),
+            ("docker", PROXIED_UNFILTERED, "kill", Some(KILL_BEHIND_PROXY)),
+            ("hosts", PROXIED_TO_HOSTS, "kill", Some(KILL_BEHIND_PROXY)),
+            ("process", PROXIED, "pause", None),
+            ("process", PROXIED, "power_cut", None),
+            ("process", DIRECT, "power_cut", Some(POWER_CUT_CLOSES)),
+            ("docker", DIRECT, "power_cut", None),
         ] {
             let text = format!(
                 "version = 1\nload.stages = [{{ for = '1m', rate = 1 }}]\n\
                  fault = [{{ at = '9s', do = '{fault}', target = 'n1', heal = '1s' }}]"
             );
             let scenario = Scenario::parse(&text, "a.toml").unwrap();
-            assert_eq!(of_processes(&scenario, Some(links)), expected, "{fault}, {links}");
+            assert_eq!(of_driver(&scenario, driver, Some(links)), expected, "{fault}, {links}");
+        }
+    }
+
+    #[test]
+    fn a_run_with_faults_and_limits_says_that_the_machine_was_busy() {
+        for (value, expected) in [(5.0, &[][..]), (100.0, &[BUSY_MACHINE])] {
+            let mut run = SyntheticRun::leader_kill().run();
+            let metric = MachineMetric::CpuPressurePercent;
+            let sample = |at| MachineSample { from_s: at, to_s: at + 1.0, metric, value };
+            run.machine = (0..run.end_s() as u32).map(f64::from).map(sample).collect();
+            assert_eq!(Vec::from_iter(of(&run)), expected);
+        }
+    }
+
+    #[test]
+    fn a_run_says_that_an_exit_may_only_have_coincided_with_its_fault() {
+        for (excuse, expected) in [("disk_error", &[][..]), ("lost_connection", &[COINCIDING_EXIT])] {
+            let mut run = SyntheticRun::leader_kill().run();
+            run.excused.push(Excused {
+                excuse: excuse.to_owned(),
+                source: None,
+                subject: "n2".to_owned(),
+                node: Some(2),
+                count: 1,
+                at_s: 11.0,
+                fault: Some(0),
+                detail: String::new(),
+            });
+            assert_eq!(Vec::from_iter(of(&run)), expected);
         }
     }
 }

@@ -112,9 +112,8 @@ impl Findings {
         if !accepted.is_empty() {
             outcome.set_doubts(doubts);
         }
-        // Other outages still count as its consequences.
         if has_accepted {
-            accepted.extend(outcome.consequences.extract_if(.., |one| one.is_anomaly || one.is_check));
+            accepted.extend(outcome.consequences.extract_if(.., |one| !one.is_accepted_with_cause));
         }
         outcome.findings.append(&mut accepted);
     }

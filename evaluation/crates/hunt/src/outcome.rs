@@ -97,7 +97,7 @@ impl Outcome {
         let assessment = assess(run);
         let all = &assessment.findings;
         let those = |which: &dyn Fn(&findings::Finding) -> bool| {
-            all.iter().filter(|one| which(one)).map(|one| Finding::of(one, &run.scenario)).collect()
+            all.iter().filter(|one| which(one)).map(|one| Finding::of(one, all, &run.scenario)).collect()
         };
         let fast =
             run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));

@@ -8,7 +8,10 @@ use std::{
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
-use loadgen_judge::{excuses, search::Hunt};
+use loadgen_judge::{
+    excuses,
+    search::{ExitControl, Hunt},
+};
 use loadgen_record::{
     excused::Excused,
     properties::{Source, Status},
@@ -77,9 +80,12 @@ pub(crate) struct Summary {
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
-    /// Whether the control of excused exits has yet to end; `None` if they need none.
+    /// The control of excused exits, if they need one.
     #[serde(skip)]
-    pub(crate) lacks_exit_control: Option<bool>,
+    pub(crate) exit_control: Option<ExitControl>,
+    /// Whether that has yet to end.
+    #[serde(skip)]
+    pub(crate) lacks_exit_control: bool,
     /// Whether the workload has a checker.
     #[serde(skip)]
     pub(crate) checks_history: bool,
@@ -136,7 +142,7 @@ impl Summary {
             interrupted: self.interrupted.as_deref(),
             open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
             checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
-            has_unchecked_exits: self.lacks_exit_control == Some(true),
+            has_unchecked_exits: self.lacks_exit_control,
             has_faults: !self.decided.is_empty(),
             spread: self.coverage.spread(&self.decided),
             unanswered: self.properties.unanswered(),
@@ -206,6 +212,15 @@ impl Summary {
         }
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
         rows.extend(self.excused.iter().map(|one| ("excused", excuses::describe(one))));
+        let is_pass = self.verdict().0 == Verdict::Pass;
+        rows.extend(self.exit_control.filter(|control| is_pass && control.power > 0.0).map(|ExitControl { length, power }| {
+            let text = format!(
+                "{:.0} s without faults. A member that exits this often by itself shows that with a probability of {:.0} %",
+                length.as_secs_f64(),
+                100.0 * power
+            );
+            ("control", text)
+        }));
         let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",
@@ -213,7 +228,7 @@ impl Summary {
                 "not checked beyond single answers; hunt with --learn, or add a [check], to find lost or wrong data"
             }
         };
-        rows.extend((self.verdict().0 == Verdict::Pass).then(|| ("data", data.to_owned())));
+        rows.extend(is_pass.then(|| ("data", data.to_owned())));
         let [passed, unreached] =
             [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
         if passed + unreached > 0 {

@@ -356,6 +356,11 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
 pub const DIRECT: &str = "direct";
 /// The same if the link proxy is.
 pub const PROXIED: &str = "every link through the link proxy";
+/// The same for nodes on other hosts.
+pub const PROXIED_TO_HOSTS: &str = "every link through the link proxy on the machine of the run";
+/// The same for containers whose packets cannot be filtered.
+pub const PROXIED_UNFILTERED: &str =
+    "every link through the link proxy: no packet filter can be set from here";
 
 /// The description of a cluster.
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -3,7 +3,7 @@
 use loadgen_record::properties::{Modality, Source};
 use loadgen_scenario::HistoryCheck;
 
-use crate::{Finding, Kind, Rule, Variant};
+use crate::{Finding, Kind, Rule, Variant, excuses::DECIDING_S};
 
 /// Anomalies that one bug tends to cause together, by the beginnings of their names. Each explains the later ones.
 const FAMILIES: [&[&str]; 2] = [
@@ -15,6 +15,20 @@ impl Finding {
     /// Whether another failure among all findings of its run explains this one. At least one failure is no consequence.
     pub fn is_consequence(&self, all: &[Self]) -> bool {
         all.iter().any(|other| other.is_failure() && other.explains(self))
+    }
+
+    /// Whether accepting the failure that explains it covers it too. That holds for a lack of service. A checker, a check or
+    /// a test command may have seen another bug, unless the command fails because a member is down, or never recovers itself.
+    pub fn is_accepted_with_cause(&self, all: &[Self]) -> bool {
+        let name = |one: &Self| one.variant.as_ref().map(Variant::name);
+        let mut causes = all.iter().filter(|other| other.is_failure() && other.explains(self));
+        match self.rule {
+            Rule::Check(_) | Rule::Property(Source::Check, _) => false,
+            Rule::Property(Source::Command, _) => {
+                causes.any(|cause| cause.unavailability() == Some(0) || name(cause) == name(self))
+            }
+            _ => true,
+        }
     }
 
     fn explains(&self, other: &Self) -> bool {
@@ -51,9 +65,12 @@ impl Finding {
                 matches!(self.rule, Rule::Check(HistoryCheck::NoLostAck | HistoryCheck::Quota))
             }
             _ => self.unavailability().zip(other.unavailability()).is_some_and(|(own, others)| {
-                // An outage that was over before a member failed has another cause.
-                let was_over = other.kind == Kind::Outage
-                    && self.span_s.zip(other.span_s).is_some_and(|(own, outage)| outage.1 < own.0);
+                // What was over before a member failed has another cause. A command may notice an exit before the run does.
+                let was_over = self.span_s.zip(other.span_s).is_some_and(|(own, earlier)| match other.kind {
+                    Kind::Outage => earlier.1 < own.0,
+                    Kind::CommandFailed => is_down && earlier.1 + DECIDING_S < own.0,
+                    _ => false,
+                });
                 own < others && !was_over
             }),
         }
@@ -121,6 +138,31 @@ mod tests {
         let backlog = of(Kind::WrongAnswer, Rule::Property(Source::Check, Modality::Eventually), None);
         assert!(backlog.is_consequence(&[steady(Variant::Request("order".into()))]));
         assert!(!backlog.is_consequence(&[steady(Variant::Slow("order".into()))]));
+    }
+
+    #[test]
+    fn accepting_an_outage_covers_a_command_only_if_it_is_its_own_or_a_member_is_down() {
+        let command = |name: &str, at_s| Finding {
+            variant: Some(Variant::Property(name.to_owned())),
+            span_s: Some((at_s, at_s)),
+            ..of(Kind::CommandFailed, Rule::Property(Source::Command, Modality::Always), None)
+        };
+        let at_9_s = |finding| Finding { span_s: Some((9.0, 9.0)), ..finding };
+        let stuck = at_9_s(Finding {
+            variant: Some(Variant::Property("order".to_owned())),
+            ..of(Kind::NotRecovered, Rule::Property(Source::Command, Modality::Eventually), None)
+        });
+        let crash = at_9_s(of(Kind::Crash, Rule::NoCrash, None));
+        for (cause, command, is_covered) in [
+            (&stuck, command("order", 2.0), true),
+            (&stuck, command("audit", 2.0), false),
+            (&crash, command("audit", 10.0), true),
+            (&crash, command("audit", 8.5), true),
+            (&crash, command("audit", 2.0), false),
+        ] {
+            let all = [cause.clone(), command];
+            assert_eq!(all[1].is_accepted_with_cause(&all), is_covered, "{all:?}");
+        }
     }
 
     #[test]

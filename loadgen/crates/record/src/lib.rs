@@ -56,7 +56,8 @@ pub use history::{EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, N
 pub use latency::LatencyLog;
 pub use latency_lines::{LatencyLine, LatencyLines};
 pub use loadgen_cluster::{
-    Containers, DIRECT, FIRST_DATABASE, FIRST_PEER, MemberKind, NodeLimits, PROXIED, process_name,
+    Containers, DIRECT, FIRST_DATABASE, FIRST_PEER, MemberKind, NodeLimits, PROXIED, PROXIED_TO_HOSTS,
+    PROXIED_UNFILTERED, process_name,
 };
 pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};

@@ -132,7 +132,8 @@ fn exits_that_a_policy_excuses_get_one_control() {
     let mut control = search.planner.next_run().unwrap();
     let (_, new) =
         search.add(&mut control, &mut Outcome { findings: vec![slow], load_s: 11.0, ..Outcome::default() });
-    assert!(new.is_empty() && search.summary.lacks_exit_control == Some(false));
+    assert!(new.is_empty() && !search.summary.lacks_exit_control);
+    assert_eq!(search.summary.exit_control.map(|control| (100.0 * control.power).round()), Some(95.0));
 }
 
 #[test]

@@ -86,10 +86,9 @@ async fn check_kernel(options: &DriverOptions) -> Result<(), (DriverError, &'sta
     if !options.hosts.is_empty() {
         // So cuts need no special rights on the hosts, and end with the run.
         let why = DriverError::new("the nodes are on other hosts");
-        return Err((why, "every link through the link proxy on the machine of the run"));
+        return Err((why, loadgen_cluster::PROXIED_TO_HOSTS));
     }
-    let unfiltered = "every link through the link proxy: no packet filter can be set from here";
-    can_filter(&options.program).await.map_err(|why| (why, unfiltered))
+    can_filter(&options.program).await.map_err(|why| (why, loadgen_cluster::PROXIED_UNFILTERED))
 }
 
 impl Proxy {

@@ -35,8 +35,8 @@ pub struct Found {
     pub errors: Option<(String, Count)>,
     /// Whether a checker found it in the history. Its trial is then only a guess.
     pub is_anomaly: bool,
-    /// Whether it is a `[check]` of the user's.
-    pub is_check: bool,
+    /// See [`Finding::is_accepted_with_cause`].
+    pub is_accepted_with_cause: bool,
     /// What it means to users, if it violates a rule for data.
     pub harm: Option<Harm>,
     /// Whether its signature names the cause, and not only a symptom.
@@ -56,8 +56,8 @@ pub struct Found {
 }
 
 impl Found {
-    /// A finding of a run of this scenario.
-    pub fn of(found: &Finding, scenario: &Scenario) -> Self {
+    /// One of `all` findings of a run of this scenario.
+    pub fn of(found: &Finding, all: &[Finding], scenario: &Scenario) -> Self {
         let is_late = match (&found.rule, &found.variant) {
             (Rule::Property(Source::Response, _), Some(Variant::Property(name))) => {
                 has_only_deadlines(scenario, name)
@@ -78,7 +78,7 @@ impl Found {
                 .filter(|_| !is_slowness)
                 .map(|one| (one.subject.clone(), Count { all: one.requests, bad: one.failed })),
             is_anomaly: matches!(found.rule, Rule::Check(_)),
-            is_check: matches!(found.rule, Rule::Property(Source::Check, _)),
+            is_accepted_with_cause: found.is_accepted_with_cause(all),
             harm: found.harm,
             has_cause: found.cause.is_some(),
             needs_control: is_slowness || (is_late && found.trial > Some(0)),
@@ -165,11 +165,28 @@ pub fn spoils_run(finding: &Finding, has_trials: bool) -> Option<String> {
     }
 }
 
-/// How long a control has to be to show whether exits that a restart policy has excused in a run of this length merely coincided
-/// with its faults. If they come at random, three times their mean distance shows one with a probability of 95 %.
-pub fn control_for_exits(excused: &[Excused], length: Duration) -> Option<Duration> {
+/// Of the members whose exits may merely have coincided with a fault, how often the one with the fewest has exited.
+pub fn exits_to_control(excused: &[Excused]) -> Option<u64> {
     let exits = excused.iter().filter(|one| matches!(&*one.excuse, "lost_connection" | "slowed_down"));
-    Some(length.mul_f64((3.0 / exits.map(|one| one.count).min()? as f64).min(1.0)))
+    exits.map(|one| one.count).min()
+}
+
+/// A run without faults that shows whether members exit by themselves.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct ExitControl {
+    /// How long it has to last.
+    pub length: Duration,
+    /// The probability that it shows an exit, if they come at random.
+    pub power: f64,
+}
+
+impl ExitControl {
+    /// That for a run of this length, if it needs one. Three times the mean distance of its exits give a power of 95 %.
+    pub fn of(excused: &[Excused], run: Duration, longest: Duration) -> Option<Self> {
+        let distance = run.div_f64(exits_to_control(excused)?.max(1) as f64);
+        let length = (3 * distance).min(run).min(longest);
+        Some(Self { length, power: 1.0 - (-length.div_duration_f64(distance)).exp() })
+    }
 }
 
 /// What a fresh copy has shown under as many requests, but without a fault.
@@ -230,5 +247,35 @@ pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
             other.bad, other.all, own.bad, own.all
         )),
         _ => Blame::Fault,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loadgen_record::trials::{State, Unsteady};
+
+    use super::*;
+
+    #[test]
+    fn only_rare_errors_after_a_fault_may_be_from_an_earlier_trial() {
+        let text = "version = 1\nnode.command = ['n']\nclient.http.order.request = 'GET /'\nload.stages = [{ for = '1s', rate = 9 }]";
+        let scenario = Scenario::parse(text, "a.toml").unwrap();
+        for (trial, failed, expected) in [(2, 20, true), (2, 90, false), (0, 20, false)] {
+            let finding = Finding {
+                trial: Some(trial),
+                unsteady: Some(Unsteady {
+                    requests: 100,
+                    failed,
+                    ..Unsteady::new(State::Failing, "order", "")
+                }),
+                ..Finding::new(Kind::NotRecovered, Rule::Steady, String::new())
+            };
+            let caveat = Found::of(&finding, &[], &scenario).caveat;
+            assert_eq!(
+                caveat.is_some_and(|text| text.contains("an earlier trial")),
+                expected,
+                "{trial}, {failed}"
+            );
+        }
     }
 }

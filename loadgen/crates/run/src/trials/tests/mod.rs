@@ -104,7 +104,7 @@ struct Conclusion {
 
 fn hunt(script: &Script, scenario: &Scenario, accepted: &[String]) -> Conclusion {
     let first = run(script, scenario, 0, accepted);
-    let found = |finding: &Finding| Found::of(finding, scenario);
+    let found = |finding: &Finding| Found::of(finding, &first.findings, scenario);
     let control = std::cell::LazyCell::new(|| {
         let without_faults = Scenario { faults: Vec::new(), seed: !scenario.seed, ..scenario.clone() };
         run(&Script { busy: 0.0..0.0, ..script.clone() }, &without_faults, requests(&first.errors), accepted)
