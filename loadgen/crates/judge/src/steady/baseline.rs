@@ -209,13 +209,14 @@ impl Baseline {
         confidence: Confidence,
         earlier: u64,
     ) -> Comparison {
-        // The baseline is itself an estimate, so two standard errors are added.
         let usual = self.start.share();
-        let limit =
-            usual + tolerance.errors + 2.0 * (usual * (1.0 - usual) / self.start.all.max(1) as f64).sqrt();
-        if limit >= 1.0 {
+        let tolerated = usual + tolerance.errors;
+        if tolerated >= 1.0 {
             return Comparison::AsGood;
         }
+        // The baseline is itself an estimate, so two standard errors are added, but never so much that any success would do.
+        let error = (usual * (1.0 - usual) / self.start.all.max(1) as f64).sqrt();
+        let limit = (tolerated + 2.0 * error).min(tolerated.midpoint(1.0));
         let (count, relapses) = (Count::of_errors(now), earlier + now.relapses);
         // Recovery may have ended at any failure. Each gives luck another try, so the next try needs more evidence.
         let retries = |count: u64| 2.0 * (count as f64).ln_1p();

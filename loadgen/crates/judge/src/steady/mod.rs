@@ -372,6 +372,10 @@ mod tests {
             (scenario(STORE), "add", (100, 100), (10, 190), Some(State::Failing)),
             (scenario(STORE), "add", (90, 10), (1, 0), Some(State::Unknown)),
             (scenario(STORE), "add", (9, 0), (10, 90), Some(State::Failing)),
+            (scenario(STORE), "add", (11, 33), (50, 150), None),
+            (scenario(STORE), "add", (11, 33), (2, 198), Some(State::Failing)),
+            (built_in(), "view", (4, 3), (20, 20), None),
+            (built_in(), "view", (4, 3), (1, 99), Some(State::Failing)),
             (built_in(), "view", (99, 0), (70, 30), None),
             (built_in(), "view", (99, 0), (10, 90), Some(State::Failing)),
         ] {
