@@ -1,5 +1,7 @@
 //! The evidence that the test itself may have caused a failure.
 
+use std::time::Duration;
+
 use loadgen_record::{
     EventKind,
     evidence::{
@@ -104,9 +106,20 @@ pub(super) fn untraced_syncs(case: &Case) -> Grounds {
     case.left_with(UNWATCHED, what, |row| applies || case.is_crash_of(row))
 }
 
-pub(super) fn overloaded_system(case: &Case) -> Grounds {
-    (case.state()? == State::Overloaded)
-        .then(|| (None, format!("it worked while the load was paused; {LESS_LOAD}")))
+pub(super) fn overloaded_system(Case { run, finding }: &Case) -> Grounds {
+    let one = finding.unsteady.as_ref()?;
+    if one.state == State::Overloaded {
+        return Some((None, format!("it worked while the load was paused; {LESS_LOAD}")));
+    }
+    // The last rate goes on for as long as the trials take.
+    let last = run.scenario.load.length().saturating_sub(Duration::from_nanos(1));
+    let rate_at =
+        |at_s| run.scenario.load.rate_at(Duration::try_from_secs_f64(at_s).unwrap_or(last).min(last));
+    let has_risen = rate_at(run.trials.last()?.ended_s) > rate_at(run.trials.get(1)?.began_s);
+    // Conflicts and rate limits refuse a larger share of more requests.
+    (has_risen && one.state == State::Failing && one.failed < one.requests).then(|| {
+        (None, "the rate had risen since the first fault; keep it constant in load.stages".to_owned())
+    })
 }
 
 pub(super) fn raised_rate(case: &Case) -> Grounds {
@@ -160,4 +173,39 @@ pub(super) fn overloaded_machine(Case { run, finding }: &Case) -> Grounds {
     ((has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
         || (is_slow && was_overloaded(run.machine, &latest_s)))
     .then(|| (None, format!("this machine had no CPU time left; {LESS_LOAD}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use loadgen_record::{
+        evidence::Evidence,
+        trials::{TrialRecord, Unsteady},
+    };
+    use loadgen_scenario::Scenario;
+
+    use super::*;
+
+    #[test]
+    fn some_errors_at_a_higher_rate_than_that_of_the_baseline_are_in_doubt() {
+        for (rates, failed, is_doubt) in
+            [([10, 99], 70, true), ([10, 99], 100, false), ([99, 99], 70, false), ([99, 10], 70, false)]
+        {
+            let [first, second] = rates.map(|rate| format!("{{ for = '5s', rate = {rate} }}"));
+            let text = format!("version = 1\nload.stages = [{first}, {second}]");
+            let (scenario, evidence) = (Scenario::parse(&text, "a.toml").unwrap(), Evidence::new(Vec::new()));
+            let trial = TrialRecord { began_s: 2.0, healed_s: 3.0, ended_s: 60.0, ..TrialRecord::default() };
+            let trials = [TrialRecord::default(), trial];
+            let run = Observations { trials: &trials, ..Observations::new(&scenario, &[], &evidence) };
+            let finding = Finding {
+                unsteady: Some(Unsteady {
+                    requests: 100,
+                    failed,
+                    ..Unsteady::new(State::Failing, "view", "")
+                }),
+                ..Finding::new(Kind::NotRecovered, Rule::Steady, String::new())
+            };
+            let grounds = overloaded_system(&Case { run: &run, finding: &finding });
+            assert_eq!(grounds.is_some(), is_doubt, "{rates:?}, {failed}");
+        }
+    }
 }
