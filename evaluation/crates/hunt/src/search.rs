@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use loadgen_judge::search::ExitControl;
+use loadgen_judge::search::control_for_exits;
 use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{
     Fault, Inventory,
@@ -193,11 +193,12 @@ impl Search {
         }
         if let Purpose::ExitControl(length) = run.purpose {
             outcome.forget_lateness();
-            summary.lacks_exit_control = outcome.load_s < length.as_secs_f64() && outcome.findings.is_empty();
-            // An accepted finding may have ended it early.
-            if let Some(control) = summary.exit_control.as_mut().filter(|_| !outcome.findings.is_empty()) {
-                control.power = 0.0;
-            }
+            // An accepted finding may have ended it early. The summary then says how little it shows.
+            summary.lacks_exit_control =
+                Some(outcome.load_s < length.as_secs_f64() && outcome.findings.is_empty());
+            summary.exit_control_s = Some(outcome.load_s);
+        } else {
+            summary.load_s += outcome.load_s;
         }
         summary.call_points.update(&planner.known.calls, planner.known.settings.shard);
         summary.findings.uncover(outcome, &run.faults);
@@ -229,15 +230,14 @@ impl Search {
             }
         }
         // Faults follow one another so closely that they would excuse every exit, whatever its cause.
-        let longest = planner.known.settings.time_limit / 4;
-        if let Some(control) =
-            ExitControl::of(&outcome.excused, Duration::from_secs_f64(outcome.load_s), longest)
+        if let Some(length) = control_for_exits(&outcome.excused, Duration::from_secs_f64(outcome.load_s))
             && !planner.known.base.cluster.is_running()
-            && summary.exit_control.is_none()
+            && summary.lacks_exit_control.is_none()
         {
-            (summary.exit_control, summary.lacks_exit_control) = (Some(control), true);
+            summary.lacks_exit_control = Some(true);
+            let purpose = Purpose::ExitControl(length.min(planner.known.settings.time_limit / 4));
             planner.queue.push_back((
-                Purpose::ExitControl(control.length),
+                purpose,
                 Plan { trials: [].into(), length: Some(Duration::ZERO), ..run.plan.clone() },
             ));
         }

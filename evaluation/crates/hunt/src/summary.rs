@@ -10,7 +10,7 @@ use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
 use loadgen_judge::{
     excuses,
-    search::{ExitControl, Hunt},
+    search::{Hunt, power_of_control},
 };
 use loadgen_record::{
     excused::Excused,
@@ -80,12 +80,15 @@ pub(crate) struct Summary {
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
-    /// The control of excused exits, if they need one.
+    /// Whether the control of excused exits has yet to end; `None` if they need none.
     #[serde(skip)]
-    pub(crate) exit_control: Option<ExitControl>,
-    /// Whether that has yet to end.
+    pub(crate) lacks_exit_control: Option<bool>,
+    /// For how long that control had load.
     #[serde(skip)]
-    pub(crate) lacks_exit_control: bool,
+    pub(crate) exit_control_s: Option<f64>,
+    /// For how long the other runs had, together.
+    #[serde(skip)]
+    pub(crate) load_s: f64,
     /// Whether the workload has a checker.
     #[serde(skip)]
     pub(crate) checks_history: bool,
@@ -142,7 +145,7 @@ impl Summary {
             interrupted: self.interrupted.as_deref(),
             open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
             checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
-            has_unchecked_exits: self.lacks_exit_control,
+            has_unchecked_exits: self.lacks_exit_control == Some(true),
             has_faults: !self.decided.is_empty(),
             spread: self.coverage.spread(&self.decided),
             unanswered: self.properties.unanswered(),
@@ -212,15 +215,16 @@ impl Summary {
         }
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
         rows.extend(self.excused.iter().map(|one| ("excused", excuses::describe(one))));
-        let is_pass = self.verdict().0 == Verdict::Pass;
-        rows.extend(self.exit_control.filter(|control| is_pass && control.power > 0.0).map(|ExitControl { length, power }| {
+        let verdict = self.verdict().0;
+        if let Some(control_s) = self.exit_control_s.filter(|_| verdict != Verdict::Fail)
+            && let Some(power) = power_of_control(&self.excused, self.load_s, control_s)
+        {
             let text = format!(
-                "{:.0} s without faults. A member that exits this often by itself shows that with a probability of {:.0} %",
-                length.as_secs_f64(),
+                "{control_s:.0} s without faults. If the member with the fewest exits has them by itself, that shows one with a probability of {:.0} %",
                 100.0 * power
             );
-            ("control", text)
-        }));
+            rows.push(("control", text));
+        }
         let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",
@@ -228,7 +232,7 @@ impl Summary {
                 "not checked beyond single answers; hunt with --learn, or add a [check], to find lost or wrong data"
             }
         };
-        rows.extend(is_pass.then(|| ("data", data.to_owned())));
+        rows.extend((verdict == Verdict::Pass).then(|| ("data", data.to_owned())));
         let [passed, unreached] =
             [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
         if passed + unreached > 0 {

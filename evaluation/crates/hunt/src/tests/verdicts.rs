@@ -132,8 +132,14 @@ fn exits_that_a_policy_excuses_get_one_control() {
     let mut control = search.planner.next_run().unwrap();
     let (_, new) =
         search.add(&mut control, &mut Outcome { findings: vec![slow], load_s: 11.0, ..Outcome::default() });
-    assert!(new.is_empty() && !search.summary.lacks_exit_control);
-    assert_eq!(search.summary.exit_control.map(|control| (100.0 * control.power).round()), Some(95.0));
+    assert!(new.is_empty() && search.summary.lacks_exit_control == Some(false));
+    let row = |search: &Search| search.summary.remarks().into_iter().find(|(label, _)| *label == "control");
+    assert!(row(&search).is_some_and(|(_, text)| text.starts_with("11 s") && text.ends_with("96 %")));
+
+    // The control was too short for a member that exits less often.
+    let rare = loadgen_record::excused::Excused { subject: "worker".to_owned(), count: 1, ..exits };
+    search.add(&mut run, &mut Outcome { excused: vec![rare], load_s: 100.0, ..Outcome::default() });
+    assert!(row(&search).is_some_and(|(_, text)| text.ends_with(" 4 %")));
 }
 
 #[test]

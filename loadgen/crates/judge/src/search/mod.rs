@@ -171,22 +171,15 @@ pub fn exits_to_control(excused: &[Excused]) -> Option<u64> {
     exits.map(|one| one.count).min()
 }
 
-/// A run without faults that shows whether members exit by themselves.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct ExitControl {
-    /// How long it has to last.
-    pub length: Duration,
-    /// The probability that it shows an exit, if they come at random.
-    pub power: f64,
+/// How long a control without faults has to be after a run of this length, if it needs one. Three times the mean time between
+/// its exits give a [power](power_of_control) of 95 %.
+pub fn control_for_exits(excused: &[Excused], run: Duration) -> Option<Duration> {
+    Some(run.mul_f64((3.0 / exits_to_control(excused)? as f64).min(1.0)))
 }
 
-impl ExitControl {
-    /// That for a run of this length, if it needs one. Three times the mean distance of its exits give a power of 95 %.
-    pub fn of(excused: &[Excused], run: Duration, longest: Duration) -> Option<Self> {
-        let distance = run.div_f64(exits_to_control(excused)?.max(1) as f64);
-        let length = (3 * distance).min(run).min(longest);
-        Some(Self { length, power: 1.0 - (-length.div_duration_f64(distance)).exp() })
-    }
+/// The probability that a control shows an exit of the member with the fewest in `load_s`, if they come at random.
+pub fn power_of_control(excused: &[Excused], load_s: f64, control_s: f64) -> Option<f64> {
+    Some(1.0 - (-(exits_to_control(excused)? as f64) * control_s / load_s).exp())
 }
 
 /// What a fresh copy has shown under as many requests, but without a fault.
