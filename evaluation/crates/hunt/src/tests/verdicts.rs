@@ -136,6 +136,12 @@ fn exits_that_a_policy_excuses_get_one_control() {
     let row = |search: &Search| search.summary.remarks().into_iter().find(|(label, _)| *label == "control");
     assert!(row(&search).is_some_and(|(_, text)| text.starts_with("11 s") && text.ends_with("96 %")));
 
+    // All exits of a member count, whatever has excused them.
+    let slowed =
+        loadgen_record::excused::Excused { excuse: "slowed_down".to_owned(), count: 1, ..exits.clone() };
+    search.add(&mut run, &mut Outcome { excused: vec![slowed], ..Outcome::default() });
+    assert!(row(&search).is_some_and(|(_, text)| text.ends_with("97 %")));
+
     // The control was too short for a member that exits less often.
     let rare = loadgen_record::excused::Excused { subject: "worker".to_owned(), count: 1, ..exits };
     search.add(&mut run, &mut Outcome { excused: vec![rare], load_s: 100.0, ..Outcome::default() });

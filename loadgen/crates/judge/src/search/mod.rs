@@ -167,8 +167,11 @@ pub fn spoils_run(finding: &Finding, has_trials: bool) -> Option<String> {
 
 /// Of the members whose exits may merely have coincided with a fault, how often the one with the fewest has exited.
 pub fn exits_to_control(excused: &[Excused]) -> Option<u64> {
-    let exits = excused.iter().filter(|one| matches!(&*one.excuse, "lost_connection" | "slowed_down"));
-    exits.map(|one| one.count).min()
+    let mut exits = BTreeMap::<&str, u64>::new();
+    for one in excused.iter().filter(|one| matches!(&*one.excuse, "lost_connection" | "slowed_down")) {
+        *exits.entry(&one.subject).or_default() += one.count;
+    }
+    exits.into_values().min()
 }
 
 /// How long a control without faults has to be after a run of this length, if it needs one. Three times the mean time between
