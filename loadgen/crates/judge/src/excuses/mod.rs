@@ -251,7 +251,7 @@ pub const EXCUSES: [Excuse; 30] = [
         effect: Effect::Doubt,
         scope: Scope::NoFault,
         bound: RUN_ENDS,
-        about: "After a trial, a request worked while the load was paused, but not under the load. Or it failed in part, at a higher rate than before the first fault.",
+        about: "After a trial, a request worked while the load was paused, but not under the load. Or it failed in part, at a higher rate than that of its baseline.",
         test: Test::Finding(doubts::overloaded_system),
     },
     Excuse {

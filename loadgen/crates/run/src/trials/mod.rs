@@ -214,7 +214,14 @@ impl Trials<'_> {
             if timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
                 return Err(ended(State::Interrupted));
             }
-            self.steady.gather(since + BASELINE, |period| endpoints.wanted_for_baseline(period)).await;
+            // At a lower rate, such as that of a warm-up, a baseline may have fewer errors.
+            let rate_at = |at: Instant| scenario.load.rate_at(at - self.start);
+            let mut baseline_due = since + BASELINE;
+            if course.trials.len() == 1 && rate_at(Instant::now()) > rate_at(since) {
+                self.steady.watch_anew();
+                baseline_due = Instant::now() + BASELINE;
+            }
+            self.steady.gather(baseline_due, |period| endpoints.wanted_for_baseline(period)).await;
             if course.trials.len() > 1 && next.iter().flatten().any(may_cure) {
                 self.steady.gather(cure_due, |period| endpoints.wanted(period, Confidence::Likely)).await;
             }

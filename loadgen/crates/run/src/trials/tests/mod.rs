@@ -5,7 +5,7 @@
 mod application;
 mod simulation;
 
-use std::{fmt::Write as _, ops::Range};
+use std::{fmt::Write as _, ops::Range, time::Duration};
 
 use loadgen_judge::{
     Finding,
@@ -217,6 +217,23 @@ fn errors_that_only_a_pause_of_the_load_cures_are_a_failure() {
     (scenario.load.stages[0].rate_from, scenario.load.stages[0].rate_to) = (100.0, 100.0);
     let Conclusion { verdict, found } = hunt(&script, &scenario, &[]);
     assert!(verdict == Verdict::Fail && found[0].text.contains("after the load had paused"), "{found:?}");
+}
+
+#[test]
+fn the_baseline_is_measured_again_if_the_rate_has_risen() {
+    let (script, mut scenario, _) = draw(0);
+    let script = Script { replicas: script.replicas, latencies: script.latencies, ..Script::default() };
+    let warmup = Duration::from_secs(60);
+    scenario.faults.truncate(1);
+    scenario.faults[0].at = warmup;
+    scenario.load.stages = vec![scenario.load.stages[0]; 2];
+    scenario.load.stages[0].length = warmup;
+    for (factor, is_measured_again) in [(1.0, false), (0.5, false), (2.0, true)] {
+        let rate = factor * scenario.load.stages[0].rate_to;
+        (scenario.load.stages[1].rate_from, scenario.load.stages[1].rate_to) = (rate, rate);
+        let began_s = run(&script, &scenario, 0, &[]).trials[1].began_s;
+        assert_eq!(began_s > 60.5, is_measured_again, "{factor}: {began_s}");
+    }
 }
 
 #[test]
