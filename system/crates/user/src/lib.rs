@@ -39,7 +39,7 @@ mod view;
 
 #[doc(hidden)]
 pub use self::account::{
-    close::removed,
+    close::{remove_busy_folder, removed},
     key_changes::Repeated,
     lock_out::{DeviceList, LockOutPlan, short_id},
     relogin::Relogin,

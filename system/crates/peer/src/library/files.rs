@@ -9,7 +9,7 @@ use std::{
 
 use veil_env::FileError;
 use veil_types::{ImageId, UserName};
-use veil_user::{Reading, UserError, removed};
+use veil_user::{Reading, UserError, remove_busy_folder, removed};
 
 use super::{Library, trash::Trash};
 use crate::transfer::image_in;
@@ -101,6 +101,6 @@ impl Library {
                 self.discard_begun(image)?;
             }
         }
-        Ok(removed(&self.hidden(), |path| fs::remove_dir_all(path))?)
+        Ok(removed(&self.hidden(), remove_busy_folder)?)
     }
 }

@@ -75,7 +75,7 @@ impl LoggedIn {
         self.stop_keeping().await?;
         delete_library()?;
         for folder in ["content-keys", "sealed", "queue", "journal"] {
-            removed(&self.home.folder().join(folder).join(user.as_str()), |path| fs::remove_dir_all(path))?;
+            removed(&self.home.folder().join(folder).join(user.as_str()), remove_busy_folder)?;
         }
         let users = self.home.folder().join("users");
         let is_last = self.home.last_user()?.as_ref() == Some(user);
@@ -132,4 +132,18 @@ pub fn removed(path: &Path, remove: impl FnOnce(&Path) -> std::io::Result<()>) -
         Err(error) if error.kind() != ErrorKind::NotFound => Err(FileError::at(path)(error)),
         _ => Ok(()),
     }
+}
+
+/// Removes a folder with all that is in it, even if a running peer adds a file meanwhile.
+///
+/// # Errors
+/// Those of [`fs::remove_dir_all`]. That the folder is not empty, only after many attempts.
+pub fn remove_busy_folder(path: &Path) -> std::io::Result<()> {
+    for _ in 0..100 {
+        match fs::remove_dir_all(path) {
+            Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {}
+            result => return result,
+        }
+    }
+    fs::remove_dir_all(path)
 }
