@@ -13,7 +13,7 @@ use veil::{
     directory::Refusal,
     env::Entropy,
     identity::KeyPair,
-    seal::SealedFile,
+    seal::{SealedFile, without_location},
     types::UserName,
 };
 
@@ -40,7 +40,8 @@ async fn main() -> anyhow::Result<()> {
     // view.
     let opened = as_ben.open_view(ben.clone(), sealed.image).await?;
     let shown = SealedFile::read(&sealed.png)?.open(&opened.key)?;
-    anyhow::ensure!(shown == photo, "the picture has changed");
+    // Only a photo that tells where it was taken is changed, before it is sealed.
+    anyhow::ensure!(shown == without_location(photo.into())?, "the picture has changed");
     println!("ben has seen it, and has {} views left", opened.views_left.unwrap_or_default());
 
     match as_ben.open_view(ben, sealed.image).await {

@@ -179,11 +179,11 @@ pub mod peer {
 /// Hides an encrypted original, and who may open it, in a cover picture.
 pub mod seal {
     pub use veil_crypto::seal::{
-        BodyHash, Lock, MAX_HIDDEN_BYTES, MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, MAX_THUMBNAIL_BYTES,
-        MAX_THUMBNAIL_SIDE, MaskedGrants, Nonce, Original, OriginalError, PermissionBlock, SALT_LEN,
-        SEALED_IMAGE_FORMAT, Scratch, SealError, SealedFile, SignedBlock, Subject, Ticket, TicketError,
-        check_hidden, check_replacement, has_location, hidden_len, hide, reveal, seal_image, thumbnail,
-        without_metadata,
+        BodyHash, LocationError, Lock, MAX_HIDDEN_BYTES, MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS,
+        MAX_THUMBNAIL_BYTES, MAX_THUMBNAIL_SIDE, MaskedGrants, Nonce, Original, OriginalError,
+        PermissionBlock, SALT_LEN, SEALED_IMAGE_FORMAT, Scratch, SealError, SealedFile, SignedBlock, Subject,
+        Ticket, TicketError, check_hidden, check_replacement, has_location, hidden_len, hide, reveal,
+        seal_image, thumbnail, without_location, without_metadata,
     };
 
     #[doc(hidden)]

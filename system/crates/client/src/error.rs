@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use veil_crypto::seal::OriginalError;
+use veil_crypto::seal::{LocationError, OriginalError};
 use veil_directory::Refusal;
 use veil_wire::{
     client::{MemberError, PresenceError, RewrapError, ServiceError, TransferError, Unexpected},
@@ -19,6 +19,9 @@ pub enum ClientError {
     /// The file cannot be sealed. [`Original::check`](veil_crypto::seal::Original::check) tests this without a cluster.
     #[error(transparent)]
     BadOriginal(#[from] OriginalError),
+    /// The photo was not sent, because its viewers would learn where it was taken.
+    #[error(transparent)]
+    Location(#[from] LocationError),
     /// The list of nodes is empty.
     #[error("no node address was given")]
     NoNodes,

@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use veil_crypto::{ContentKey, identity::PublicKey, seal::SignedBlock};
+use veil_crypto::{
+    ContentKey,
+    identity::PublicKey,
+    seal::{SignedBlock, without_location},
+};
 use veil_directory::{
     Describe, ImageDetails, ListCursor, ListPage, Listing, OpenView, Opened, SealedByOwner, SetGrant,
     SetKeeperGroups, SetKeepers, View, Withdraw,
@@ -25,7 +29,7 @@ pub struct Sealed {
 
 impl Client {
     /// Seals a picture, given as a file of at most 16 MiB, and grants views of it. The healthiest node does the work. If it
-    /// fails, another one takes over.
+    /// fails, another one takes over. A photo that tells where it was taken is sent [without its location](without_location).
     ///
     /// ```
     /// # use std::collections::BTreeMap;
@@ -56,6 +60,21 @@ impl Client {
     /// # }
     /// ```
     pub fn seal_image(&self, image: NewImage, original: Bytes) -> Call<'_, Sealed> {
+        Call::new(self, move |terms| async move {
+            self.seal_with_location(image, without_location(original)?).on(terms).await
+        })
+    }
+
+    /// Like [`Self::seal_image`], but viewers get every byte of the file, including where the photo was taken.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, types::UserName, wire::client::NewImage};
+    /// # async fn example(client: Client, anna: UserName, photo: Vec<u8>) -> Result<(), ClientError> {
+    /// client.seal_with_location(NewImage::of(anna), photo.into()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn seal_with_location(&self, image: NewImage, original: Bytes) -> Call<'_, Sealed> {
         Call::new(
             self,
             move |terms| async move { Ok(self.seal_by_worker(image, original).on(terms).await?.0) },

@@ -14,7 +14,9 @@ use veil_crypto::seal::SealError;
 use veil_directory::{ImageDetails, Refusal, SetGrant, SetGroupGrant};
 use veil_env::os_error::with_causes;
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Photo, PhotoHistory, Reading, Sealer, UserError, UserOrGroup, split_title};
+use veil_user::{
+    LoggedIn, Photo, PhotoHistory, Reading, Sealer, Sharing, UserError, UserOrGroup, split_title,
+};
 use veil_wire::client::NewImage;
 
 use crate::{Extras, Library, NotStored, PeerError, ThumbnailFor, live_library::off_thread, store_sealed};
@@ -53,21 +55,18 @@ pub struct Plan {
     pub batch: Batch,
     /// The viewers from whom the photo was taken back. Only a grant gives it back.
     pub withheld: Vec<UserOrGroup>,
+    /// The photo as the earlier images have it. It is not for a new image.
+    pub sealed_before: Photo,
     /// The images that may stand for the photo, the best first.
     earlier: Vec<ImageId>,
 }
 
 impl Plan {
     /// [Completes](Batch::complete) an earlier image of the photo, if one [may be reused](Batch::may_reuse).
-    pub async fn reuse(
-        &self,
-        me: &LoggedIn,
-        photo: &Photo,
-        title: &str,
-    ) -> Result<Option<Sealed>, BatchError> {
+    pub async fn reuse(&self, me: &LoggedIn, title: &str) -> Result<Option<Sealed>, BatchError> {
         for &image in &self.earlier {
             if self.batch.may_reuse(me, image, title).await? {
-                return self.batch.complete(me, image, photo, None).await;
+                return self.batch.complete(me, image, &self.sealed_before, None).await;
             }
         }
         Ok(None)
@@ -149,7 +148,7 @@ impl Batch {
         let (request, withheld, _space) = loop {
             let before = me.sealed_before(photo, title);
             let plan = self.plan(me, photo, title).await?;
-            if let Some(Sealed { image, .. }) = plan.reuse(me, photo, title).await? {
+            if let Some(Sealed { image, .. }) = plan.reuse(me, title).await? {
                 return Ok(Outcome { image, is_new: false, no_thumbnail: None, withheld: plan.withheld });
             }
             let space = library.room_to_seal(photo.bytes())?;
@@ -167,17 +166,41 @@ impl Batch {
 
     /// Looks up what has happened to a photo before.
     #[doc(hidden)]
-    pub async fn plan(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Plan, ClientError> {
+    pub async fn plan(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Plan, BatchError> {
         let users = self.grants.keys().cloned().map(UserOrGroup::User);
         let viewers = users.chain(self.group_grants.keys().cloned().map(UserOrGroup::Group)).collect();
-        let PhotoHistory { images: earlier, taken_back } = me.photo_history(photo, title, viewers).await?;
+        let PhotoHistory { images: earlier, similar, taken_back } =
+            me.photo_history(photo, title, viewers).await?;
         let mut batch = self.clone();
         let mut withheld = Vec::from_iter(taken_back);
         withheld.retain(|whom| match whom {
             UserOrGroup::User(user) => batch.grants.remove(user).is_some(),
             UserOrGroup::Group(group) => batch.group_grants.remove(group).is_some(),
         });
-        Ok(Plan { batch, withheld, earlier })
+        // An image that has the location stands for its photo, too, but only if it gets no new viewer.
+        if earlier.is_empty()
+            && !similar.is_empty()
+            && let Some(located) = photo.with_location()
+        {
+            let images = me.photo_history(&located, title, Vec::new()).await?.images;
+            for Sharing { details, .. } in me.sharing(&images).await? {
+                if batch.has_no_new_viewer(&details) && batch.may_reuse(me, details.image, title).await? {
+                    let batch = Self::new(BTreeMap::new(), BTreeMap::new(), batch.sealer, batch.extras);
+                    return Ok(Plan {
+                        batch,
+                        withheld,
+                        sealed_before: located,
+                        earlier: vec![details.image],
+                    });
+                }
+            }
+        }
+        Ok(Plan { batch, withheld, sealed_before: photo.clone(), earlier })
+    }
+
+    fn has_no_new_viewer(&self, details: &ImageDetails) -> bool {
+        self.grants.keys().all(|new| details.grants.iter().any(|(old, _)| old == new))
+            && self.group_grants.keys().all(|new| details.group_grants.iter().any(|(old, _)| old == new))
     }
 
     /// Whether an image can stand for a photo that is to have this title. One that is not in the title's album can only if it
@@ -195,11 +218,7 @@ impl Batch {
             extras.thumbnail = ThumbnailFor::Nobody;
         }
         Ok(split_title(&details.title).0 == split_title(title).0
-            || (self.grants.keys().all(|new| details.grants.iter().any(|(old, _)| old == new))
-                && self
-                    .group_grants
-                    .keys()
-                    .all(|new| details.group_grants.iter().any(|(old, _)| old == new))
+            || (self.has_no_new_viewer(&details)
                 && Library::of(&me.home, &me.user)?.has_extras(image, extras)))
     }
 
@@ -235,7 +254,7 @@ impl Batch {
         let extras = self.extras;
         let problems = off_thread(move || {
             me.note_sealed(&photo, &title, sealed.image);
-            store_sealed(&me, &sealed, &title, photo.bytes(), extras)
+            store_sealed(&me, &sealed, &title, photo.located_file().unwrap_or(photo.bytes()), extras)
         });
         let mut no_thumbnail = None;
         for problem in problems.await? {

@@ -12,7 +12,7 @@ mod taken;
 
 pub use self::{
     decode::{colour_profile, encode_jpeg, is_stored_upright, upright, upright_jpeg},
-    location::has_location,
+    location::{LocationError, has_location, without_location},
     metadata::{jpeg_of_heif, without_metadata},
     original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, pixels_in_header},
     taken::taken,

@@ -1,9 +1,9 @@
-//! Finds out whether a file says where a photo was taken.
+//! Finds out whether a file says where a photo was taken, and removes that.
 
 use bytes::Bytes;
 use img_parts::png::Png;
 
-use crate::container::tiff::Tiff;
+use crate::{OriginalError, container::tiff::Tiff, without_metadata};
 
 /// Maximum number of TIFF headers that are examined. A photo has a few.
 const MAX_HEADERS: usize = 256;
@@ -19,6 +19,32 @@ const XMP_NAMES: [&[u8]; 5] = [b"PSLatitude", b"psLatitude", b":City", b":Locati
 pub fn has_location(file: &[u8]) -> bool {
     search(file)
         || (file.starts_with(&stego::png::SIGNATURE) && png_texts(file).iter().any(|text| search(text)))
+}
+
+/// Why the location of a photo cannot be removed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LocationError {
+    /// Its metadata cannot be told from its pixels.
+    #[error("its location cannot be removed: {0}")]
+    Metadata(OriginalError),
+    /// The location is in a part that the picture needs.
+    #[error("its location cannot be removed: it is outside of the metadata")]
+    Remains,
+}
+
+/// A photo without its location. A file that has none is returned byte for byte.
+///
+/// Otherwise all [metadata](without_metadata) goes, because makers' notes and embedded videos may repeat the location in
+/// ways that cannot be searched for.
+///
+/// # Errors
+/// If the file has a location that cannot be removed.
+pub fn without_location(file: Bytes) -> Result<Bytes, LocationError> {
+    if !has_location(&file) {
+        return Ok(file);
+    }
+    let clean = without_metadata(file).map_err(LocationError::Metadata)?;
+    if has_location(&clean) { Err(LocationError::Remains) } else { Ok(clean) }
 }
 
 fn search(file: &[u8]) -> bool {
@@ -132,6 +158,15 @@ mod tests {
         ] {
             assert_eq!(has_location(&[&plain, appended].concat()), expected, "{}", appended.escape_ascii());
         }
+    }
+
+    #[test]
+    fn every_format_loses_its_location_and_other_photos_lose_nothing() {
+        for (media, file) in crate::examples::with_metadata(6) {
+            assert!(!has_location(&without_location(file.into()).unwrap()), "{media}");
+        }
+        let unlocated = [encoded(&picture(48, 32), ImageFormat::Jpeg), exif(1, 0, &[])].concat();
+        assert_eq!(without_location(unlocated.clone().into()).unwrap(), unlocated);
     }
 
     #[test]

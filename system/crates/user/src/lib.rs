@@ -77,7 +77,7 @@ pub use self::{
     seal::{
         SealRequest, Sealer,
         noted_seal::{NotSealed, NotedSeal},
-        photo::{KeptNames, Photo, PhotoError, is_ignored_name, tells_time},
+        photo::{KeptNames, Photo, PhotoError, Removal, is_ignored_name, tells_time},
     },
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
     view::{KeySource, Sight, Viewed},

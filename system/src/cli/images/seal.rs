@@ -15,14 +15,14 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::{Value, json};
 
-pub(crate) use self::options::SealOptions;
+pub(crate) use self::options::{SealOptions, removal};
 use veil_client::Sealed;
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
 use veil_directory::{MAX_VIEWS, check_title};
 use veil_env::{files::Readers, os_error::with_causes};
 use veil_peer::{Batch, BatchError, Library, Locations};
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Photo, Sealer, UserOrGroup};
+use veil_user::{LoggedIn, Photo, PhotoError, Sealer, UserOrGroup};
 
 use crate::cli::{
     args::session::UserArgs,
@@ -105,21 +105,12 @@ pub(crate) fn sealed_name(photo: &Path) -> PathBuf {
     photo.with_extension("sealed.png")
 }
 
-/// How an owner keeps a location from viewers.
-const AVOID_LOCATION: &str =
-    "to avoid that, `veil withdraw` the image, and seal the photo with --strip-metadata";
-
-/// Tells the owner what viewers learn, and how to avoid it.
-fn tell_location(what: impl Display) {
-    complain(format_args!(
-        "{what} contains the location where it was taken, which its viewers get: {AVOID_LOCATION}"
-    ));
-}
-
-/// The same for images that are granted after they were sealed.
+/// Tells the owner of images that were sealed with their location what a grant gives away.
 pub(crate) fn tell_locations(locations: &Locations) {
     if !locations.is_empty() {
-        complain(format_args!("{locations}: {AVOID_LOCATION}"));
+        complain(format_args!(
+            "{locations}: to avoid that, `veil withdraw` the image, and seal the photo again"
+        ));
     }
 }
 
@@ -133,7 +124,7 @@ pub(crate) async fn run(args: SealArgs) -> anyhow::Result<()> {
     // Report problems with the photo before the user has to log in.
     let prepared = sealing.prepare(&photos[0])?;
     let done = prepared.seal(&who.caught_up().await?).await?;
-    done.tell(&sealing, true).map(drop)
+    done.tell(&sealing).map(drop)
 }
 
 /// Whether several files are meant.
@@ -214,7 +205,8 @@ impl Sealing {
             None => sealed_name(path),
         };
         let file = read_file(path, MAX_ORIGINAL_BYTES)?;
-        let photo = Photo::chosen(file.into(), self.options.strip_metadata).with_context(|| shown(path))?;
+        let photo =
+            Photo::chosen(file.into(), self.options.removal()).map_err(|error| refused(path, error))?;
         self.prepare_output(path, photo, &output)
     }
 
@@ -235,6 +227,16 @@ impl Sealing {
     }
 }
 
+/// Why a photo is not sealed, with the way around a location that cannot be removed.
+fn refused(path: &Path, error: PhotoError) -> anyhow::Error {
+    match error {
+        PhotoError::Location(error) => {
+            anyhow::anyhow!("{}: {error}. Save it as a JPEG, or share it with --keep-location", shown(path))
+        }
+        error => anyhow::Error::new(error).context(shown(path)),
+    }
+}
+
 impl Prepared<'_> {
     /// Seals the photo, writes its file, and puts it into the library.
     pub(crate) async fn seal(self, me: &LoggedIn) -> anyhow::Result<Done> {
@@ -251,7 +253,7 @@ impl Prepared<'_> {
         // This program may have waited for another one, which may have written the same file.
         let request = request.with_context(|| shown(path))?.unless(output.ensure_free())?;
         let sealed = request.seal(batch.sealer()).await.with_context(|| shown(path))?;
-        let report = report(&sealed.answer, &title, output.path(), true, photo.has_location())?;
+        let report = report(&sealed.answer, &title, output.path(), true, &photo)?;
         output.write(&sealed.answer.png)?;
         let stored = batch.store(me, &sealed.answer, &photo, &title).await;
         if !library.exists() && file.as_os_str() != STANDARD {
@@ -276,7 +278,7 @@ fn report(
     title: &str,
     path: &Path,
     is_new: bool,
-    has_location: bool,
+    photo: &Photo,
 ) -> anyhow::Result<(Stream, String, Value)> {
     let file = SealedFile::read(png).context("the sealed image")?;
     let picture = Carrying::expected(file.geometry, file.header.density, file.header.body_len as usize);
@@ -286,25 +288,23 @@ fn report(
     report["file"] = in_json(path);
     report["bytes"] = json!(png.len());
     report["new"] = json!(is_new);
-    report["location"] = json!(has_location);
+    report["location"] = json!(photo.has_location());
+    let without = photo.located_file().map_or("", |_| ", without its location and other metadata");
     let (on, name) = match path.as_os_str() == STANDARD {
         true => (Stream::Error, "standard output".to_owned()),
         false => (Stream::Output, shown(path)),
     };
     let text = match is_new {
-        true => format!("image {image} sealed in {name} ({} bytes: {})", png.len(), picture.text()),
+        true => format!("image {image} sealed in {name} ({} bytes: {}){without}", png.len(), picture.text()),
         false => format!("image {image} was sealed before, and is in {name}"),
     };
     Ok((on, text, report))
 }
 
 impl Done {
-    /// Prints what was done, and the location only `with_location`. Fails if something is not in the library.
-    pub(crate) fn tell(self, sealing: &Sealing, with_location: bool) -> anyhow::Result<ImageId> {
-        let Self { path, image, has_location, report: (on, text, json), stored, .. } = self;
-        if has_location && with_location {
-            tell_location(shown(&path));
-        }
+    /// Prints what was done. Fails if something is not in the library.
+    pub(crate) fn tell(self, sealing: &Sealing) -> anyhow::Result<ImageId> {
+        let Self { path, image, report: (on, text, json), stored, .. } = self;
         sealing.form.say_done(on, text, &json)?;
         let no_thumbnail =
             stored.map_err(|error| anyhow::anyhow!("{}: {}", shown(&path), with_causes(&error)))?;

@@ -19,13 +19,13 @@ use veil_env::{
 use veil_page::{News, PageAddress};
 use veil_peer::{Accept, OnEvent, Options, Settings, WatchRule, undelivered::Report};
 use veil_types::{GroupName, UserName, text::quantity};
-use veil_user::{LoggedIn, Relogin, UserError};
+use veil_user::{LoggedIn, Relogin, Removal, UserError};
 use veil_wire::client::MAX_ADDRESSES;
 
 use self::printer::Printer;
 use crate::cli::{
     args::{UserOrGroup, apart, rate, session::UserArgs},
-    images::seal::{granted, unique},
+    images::seal::{granted, removal, unique},
     terminal::print::Form,
     users::account::KeyRefused,
 };
@@ -99,6 +99,10 @@ pub(crate) struct PeerArgs {
     /// images have no titles then, because cameras write the time into the names of files.
     #[arg(long, requires = "watch")]
     watch_strip_metadata: bool,
+    /// Let viewers learn where the photos of --watch were taken. By default, a photo that has a location is sealed without
+    /// it, and without its other metadata.
+    #[arg(long, requires = "watch", conflicts_with = "watch_strip_metadata")]
+    watch_keep_location: bool,
     /// If your session on this device has ended, for whatever reason, exit until you run `veil login`. Without this option, a
     /// peer that starts logs in again with your key, and says so.
     #[arg(long)]
@@ -179,7 +183,7 @@ fn watch_rule(folder: PathBuf, to: Vec<ToWhom>) -> anyhow::Result<WatchRule> {
         grants: unique(users)?,
         group_grants: unique(groups)?,
         shows_thumbnails: false,
-        strips_metadata: false,
+        removal: Removal::default(),
     })
 }
 
@@ -196,7 +200,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     );
     let watch = watch.map(|folder| watch_rule(folder, watch_for)).transpose()?.map(|rule| WatchRule {
         shows_thumbnails: watch_thumbnail,
-        strips_metadata: watch_strip_metadata,
+        removal: removal(watch_strip_metadata, args.watch_keep_location),
         ..rule
     });
     let me = session(&who, if args.stay_logged_out { Relogin::Never } else { Relogin::Always }).await?;

@@ -54,12 +54,16 @@ pub(crate) struct SendArgs {
     /// have views left.
     #[arg(long, alias = "for", value_name = "USER=VIEWS", value_parser = seal::parse_grant)]
     to: Vec<(UserName, u32)>,
+    /// Let viewers learn where the photos were taken. By default, a photo that has a location is sealed without it, and
+    /// without its other metadata.
+    #[arg(long)]
+    keep_location: bool,
     #[command(flatten)]
     who: UserArgs,
 }
 
 pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
-    let SendArgs { images, to, who } = args;
+    let SendArgs { images, to, keep_location, who } = args;
     let grants = seal::unique(to)?;
     let reached = Reached::default();
     let interrupted = reached.clone();
@@ -70,13 +74,14 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
         drop(library.keep(&me.user)?);
     }
     let form = Form::json_if(who.cluster.json);
+    let sealing = Sealing::new(SealOptions::granting(&grants, keep_location), form)?;
     let mut names = BTreeMap::new();
     let mut viewers: BTreeMap<ImageId, BTreeSet<UserName>> = BTreeMap::new();
     let is_batch = seal::is_batch(&images);
     let images = if is_batch { without_others(&images)? } else { images };
     let prepared = each(images, async |named| {
         reached.set(SendStage::Begun);
-        let (image, its_viewers) = prepare(&me, &named, &grants, (form, is_batch), &reached).await?;
+        let (image, its_viewers) = prepare(&me, &named, &grants, (&sealing, is_batch), &reached).await?;
         reached.count_one();
         names.insert(image, shown(named.as_ref()));
         viewers.entry(image).or_default().extend(its_viewers);
@@ -178,14 +183,13 @@ async fn prepare(
     me: &LoggedIn,
     named: &OsStr,
     grants: &BTreeMap<UserName, u32>,
-    (form, is_batch): (Form, bool),
+    (sealing, is_batch): (&Sealing, bool),
     reached: &Reached,
 ) -> anyhow::Result<(ImageId, BTreeSet<UserName>)> {
     let offered = match kind(named, me.timeout)? {
         Kind::Photo(photo) => {
             anyhow::ensure!(!grants.is_empty(), "{}: name the viewers with --to USER=VIEWS", shown(photo));
             reached.set(SendStage::Sealing(seal::sealed_name(photo)));
-            let sealing = Sealing::new(SealOptions::granting(grants), form)?;
             let done = match is_batch {
                 true => {
                     let outputs = [seal::sealed_name(photo), photo.with_added_extension("sealed.png")];
@@ -195,7 +199,7 @@ async fn prepare(
             };
             let mut viewers: BTreeSet<UserName> = grants.keys().cloned().collect();
             viewers.retain(|viewer| !done.withheld.contains(&UserOrGroup::User(viewer.clone())));
-            return Ok((done.tell(&sealing, true)?, viewers));
+            return Ok((done.tell(sealing)?, viewers));
         }
         Kind::Sealed { file, image } => offer(me, image, Some(file.as_slice())).await,
         Kind::Named => {

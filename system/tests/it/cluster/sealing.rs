@@ -9,7 +9,7 @@ use veil::{
     directory::Refusal,
     identity::Password,
     node::RaftConfig,
-    seal::SealedFile,
+    seal::{SealedFile, has_location},
     types::UserName,
     user::{Device, Home, LoggedIn, OnProgress, Sealer, UserError},
     wire::client::NewImage,
@@ -72,6 +72,24 @@ async fn what_an_owner_seals_on_any_device_opens_like_what_a_node_seals() {
         assert_eq!(SealedFile::read(&sealed.png).unwrap().open(&opened.key).unwrap(), photo());
     }
     assert_eq!(ben.list(name("ben"), None).deadline(soon()).await.unwrap().lines.len(), 3);
+}
+
+#[test_support::simulated]
+async fn the_library_removes_a_location_unless_it_is_to_be_kept() {
+    let cluster = Cluster::start(1, RaftConfig::default()).await;
+    let (device, _folder) = device(&cluster.client());
+    let anna = registered(device, &name("anna")).await;
+    let image = || NewImage::of(name("anna"));
+    let located = || crate::commands::photos::located_photo().into();
+    let on_device = anna.begin_seal(image(), located()).await.unwrap().seal(here()).await.unwrap();
+    for (sealed, is_kept) in [
+        (on_device.settle().unwrap(), false),
+        (anna.client.seal(name("anna"), BTreeMap::new(), located()).await.unwrap(), false),
+        (anna.client.seal_with_location(image(), located()).await.unwrap(), true),
+    ] {
+        let key = anna.client.open_view(name("anna"), sealed.image).await.unwrap().key;
+        assert_eq!(has_location(&SealedFile::read(&sealed.png).unwrap().open(&key).unwrap()), is_kept);
+    }
 }
 
 #[test_support::simulated]

@@ -11,7 +11,7 @@ mod names;
 mod open_files;
 mod outputs;
 mod peers;
-mod photos;
+pub mod photos;
 mod printing;
 mod retries;
 mod scene;

@@ -4,6 +4,7 @@ use std::{fs, io::Cursor};
 
 use image::{ImageFormat, Rgb, RgbImage};
 use serde_json::Value;
+use veil::seal::has_location;
 
 use crate::commands::scene::Scene;
 
@@ -68,16 +69,72 @@ fn a_heic_is_shared_without_libheif() {
 }
 
 #[test]
-fn the_owner_is_told_whenever_a_viewer_gets_a_location() {
+fn every_command_removes_the_location_unless_it_is_to_be_kept() {
+    let scene = Scene::new();
+    fs::write(scene.at("home.jpg"), located_photo()).unwrap();
+    for (options, is_kept) in [
+        ("--keep-original", false),
+        ("--by-node", false),
+        ("--cover home.jpg", false),
+        ("--keep-location", true),
+        ("--by-node --keep-location", true),
+    ] {
+        scene.done(format!("seal home.jpg --for ben=1 --user anna --force {options}").split(' '));
+        scene.done("view home.sealed.png --user ben -o opened --force".split(' '));
+        let [opened, sealed] = ["opened", "home.sealed.png"].map(|name| fs::read(scene.at(name)).unwrap());
+        assert_eq!((has_location(&opened), has_location(&sealed)), (is_kept, false), "{options}");
+        assert_eq!(opened == located_photo(), is_kept);
+    }
+    let originals = scene.home().join("library/anna/originals");
+    for own in [scene.at("home.jpg"), originals.join(&scene.names(&originals)[0])] {
+        assert_eq!(fs::read(own).unwrap(), located_photo());
+    }
+}
+
+#[test]
+fn only_the_photo_whose_location_cannot_be_removed_is_refused() {
+    let scene = Scene::new();
+    // The chunk describes the colours, so it is no metadata.
+    let plain = photo(2, ImageFormat::Png);
+    let named = [b"hIST", POSITION].concat();
+    let chunk =
+        [&(POSITION.len() as u32).to_be_bytes()[..], &named, &crc32fast::hash(&named).to_be_bytes()].concat();
+    fs::write(scene.at("a.png"), [&plain[..33], &chunk, &plain[33..]].concat()).unwrap();
+    fs::write(scene.at("b.png"), plain).unwrap();
+    let told = scene.refused("seal a.png b.png --for ben=1 --user anna".split(' '), "1 of 2 failed");
+    assert!(
+        told.contains("a.png: its location cannot be removed") && told.contains("--keep-location"),
+        "{told}"
+    );
+    assert_eq!(scene.left(), 1);
+}
+
+#[test]
+fn an_image_with_a_location_stands_for_its_photo_until_there_is_a_new_viewer() {
+    let scene = Scene::new();
+    scene.done(["register", "carl", "--no-password"]);
+    fs::create_dir(scene.at("roll")).unwrap();
+    fs::write(scene.at("roll/a.jpg"), located_photo()).unwrap();
+    for (options, images) in [("ben=1 --keep-location", 1), ("ben=1", 1), ("carl=1", 2), ("carl=1", 2)] {
+        scene.done(format!("seal roll --user anna --for {options}").split(' '));
+        assert_eq!(scene.images("anna").len(), images, "{options}");
+    }
+    scene.done("view roll/a.jpg.sealed.png --user carl -o opened".split(' '));
+    assert!(!has_location(&fs::read(scene.at("opened")).unwrap()));
+    assert_eq!(scene.images("carl").len(), 1);
+}
+
+#[test]
+fn the_owner_is_told_whenever_a_grant_gives_a_location_away() {
     let scene = Scene::new();
     fs::write(scene.at("home.jpg"), located_photo()).unwrap();
     for (command, is_told) in [
-        ("seal home.jpg -o exact.png", true),
+        ("seal home.jpg -o exact.png --keep-location", false),
         ("grant exact.png ben 1", true),
         ("revoke exact.png ben", false),
         ("album add Home exact.png", false),
         ("album grant Home ben 1", true),
-        ("seal home.jpg -o clean.png --strip-metadata", false),
+        ("seal home.jpg -o clean.png", false),
         ("grant clean.png ben 1", false),
         ("seal home.jpg -o named.png --strip-metadata --keep-names --album Kept", false),
     ] {
@@ -109,7 +166,7 @@ fn a_folder_is_sealed_once_however_often_that_is_asked() {
         fs::write(scene.at("roll").join(name), content).unwrap();
     }
     let seal = |grant: &str| {
-        let ended = scene.run(["seal", "roll", "--user", "anna", "--for", grant]);
+        let ended = scene.run(["seal", "roll", "--user", "anna", "--keep-location", "--for", grant]);
         (ended.code.unwrap(), ended.err.lines().last().unwrap().to_owned())
     };
     let counts = "error: 1 of 4 failed: 3 sealed, 1 with a location, 1 skipped, 1 failed";

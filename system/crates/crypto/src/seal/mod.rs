@@ -22,7 +22,8 @@ pub use sealed::{Scratch, SealedFile, Subject, check_replacement, seal_image};
 pub use thumbnail::{MAX_THUMBNAIL_BYTES, MAX_THUMBNAIL_SIDE, thumbnail};
 pub use ticket::{Ticket, TicketError};
 pub use veil_photo::{
-    MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, has_location, without_metadata,
+    LocationError, MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, has_location,
+    without_location, without_metadata,
 };
 
 /// The versions of sealed images, and of pictures that hide data under a passphrase.

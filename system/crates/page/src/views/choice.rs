@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use veil_peer::{Library, choice::Tree};
-use veil_user::{Album, LoggedIn, Photo, split_title, tells_time};
+use veil_user::{Album, LoggedIn, Photo, Removal, split_title, tells_time};
 
 use super::mine::in_library;
 use crate::{app::App, problem::Problem};
@@ -61,7 +61,8 @@ async fn albums(me: LoggedIn) -> Result<Vec<(String, Vec<String>)>, Problem> {
 /// Answers with the albums that have this photo, under any name.
 pub async fn albums_with(State(app): State<Arc<App>>, file: Bytes) -> Result<Json<Vec<String>>, Problem> {
     app.work(async move |me| {
-        let (same, similar) = me.images_of(&Photo::new(file, false).map_err(Problem::bad)?).await?;
+        let (same, similar) =
+            me.images_of(&Photo::new(file, Removal::Nothing).map_err(Problem::bad)?).await?;
         let albums = same.iter().chain(&similar).filter_map(|image| split_title(&image.title).0);
         Ok(Json(albums.map(str::to_owned).collect()))
     })

@@ -15,7 +15,7 @@ use veil_crypto::seal::MAX_ORIGINAL_BYTES;
 use veil_directory::title_of;
 use veil_env::os_error::with_causes;
 use veil_peer::{Batch, BatchError, Extras, ThumbnailFor};
-use veil_user::{KeptNames, LoggedIn, Photo, Sealer, UserOrGroup, split_title, tells_time};
+use veil_user::{KeptNames, LoggedIn, Photo, Removal, Sealer, UserOrGroup, split_title, tells_time};
 
 use super::changes::{album_named, viewers};
 use crate::{
@@ -105,7 +105,8 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
     };
     // The page goes on with the other photos.
     let refuse = |sentence| Problem { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, sentence };
-    let photo = Photo::new(photo, form.strip).map_err(|error| refuse(with_causes(&error)))?;
+    let removal = if form.strip { Removal::Metadata } else { Removal::Nothing };
+    let photo = Photo::new(photo, removal).map_err(|error| refuse(with_causes(&error)))?;
     let photo = photo.queued_at(form.queued_ms);
     let name = match form.title.trim() {
         "" if form.names => &photo.title_keeping(&form.name, KeptNames::Undated),

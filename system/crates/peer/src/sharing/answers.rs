@@ -89,7 +89,8 @@ impl Answers {
         Ok(())
     }
 
-    /// Grants views to the user who has asked, unless they were ever granted some before, directly or through a group.
+    /// Grants views to the user who has asked, unless they were ever granted some before, directly or through a group,
+    /// or might learn where the photo was taken.
     async fn grant(&self, image: ImageId, user: UserName, views: u32) -> Result<bool, ClientError> {
         let (owner, client) = (self.me.user.clone(), &self.me.client);
         if self.me.has_lost_revocations(image).await? {
@@ -103,6 +104,7 @@ impl Answers {
         if is_unknown
             || details.grants.iter().any(|(viewer, _)| *viewer == user)
             || groups.values().any(|members| members.contains(&user))
+            || !Locations::of(&self.me, [image]).await.is_empty()
         {
             return Ok(false);
         }
@@ -116,10 +118,6 @@ impl Answers {
             }
             answered => {
                 answered?;
-                let locations = Locations::of(&self.me, [image]).await;
-                if !locations.is_empty() {
-                    veil_env::warn!("{user} is granted views by your rules: {locations}");
-                }
                 let subject = Subject { image, title: details.title, owner };
                 self.on_event.call(Event::Answered { subject, user, views });
                 Ok(true)

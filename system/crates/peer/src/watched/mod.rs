@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use veil_client::Sealed;
 use veil_env::{FileError, os_error::with_causes, system_clock};
 use veil_types::{GroupName, ImageId, RequestId, UserName, shown};
-use veil_user::{LoggedIn, NotSealed, NotedSeal, Photo, Sealer};
+use veil_user::{LoggedIn, NotSealed, NotedSeal, Photo, Removal, Sealer};
 
 use self::{
     ledger::{Begun, Entry, Fate, FolderId, Ledger, PhotoHash, Root},
@@ -47,8 +47,8 @@ pub struct WatchRule {
     pub group_grants: BTreeMap<GroupName, u32>,
     /// Whether viewers see thumbnails before they use a view. Otherwise, only the user does.
     pub shows_thumbnails: bool,
-    /// Whether metadata such as the place is removed before a photo is sealed. Its image has no title then.
-    pub strips_metadata: bool,
+    /// What is removed before a photo is sealed. Without metadata, its image has no title.
+    pub removal: Removal,
 }
 
 /// Seals the photos that come into a folder.
@@ -226,10 +226,9 @@ impl WatchedFolder {
 
     /// Seals a file if it is a new photo. `last` is what had its name without a break. `None` if it is being changed.
     async fn seal_if_photo(&self, last: Option<Entry>, found: &Found) -> Result<Option<Fate>, NotNow> {
-        let (examining, strips_metadata) = (found.clone(), self.rule.strips_metadata);
+        let (examining, removal) = (found.clone(), self.rule.removal);
         let examined = blocking(move || {
-            examine(&examining, strips_metadata)
-                .map_err(|error| with_causes(&FileError::at(&examining.path)(error)))
+            examine(&examining, removal).map_err(|error| with_causes(&FileError::at(&examining.path)(error)))
         });
         let last = last.filter(|last| last.fate != Fate::LeftOut);
         let (photo, hash, taken) = match examined.await.map_err(NotNow::Photo)? {
@@ -277,8 +276,7 @@ impl WatchedFolder {
             BatchError::User(error) => NotNow::of(NotSealed::Unknown(error), found),
             error => NotNow::All(with_causes(&error)),
         };
-        let plan =
-            self.batch().plan(&self.me, &photo, &title).await.map_err(|error| not_now(error.into()))?;
+        let plan = self.batch().plan(&self.me, &photo, &title).await.map_err(not_now)?;
         for whom in &plan.withheld {
             veil_env::warn!(
                 "{}: {whom} gets no new views, because that could undo a revocation",
@@ -286,11 +284,11 @@ impl WatchedFolder {
             );
         }
         if begun.is_none()
-            && let Some(Sealed { image, .. }) = plan.reuse(&self.me, &photo, &title).await.map_err(not_now)?
+            && let Some(Sealed { image, .. }) = plan.reuse(&self.me, &title).await.map_err(not_now)?
         {
             let done = Begun { request: RequestId(image.0), done: true };
             self.in_ledger(move |ledger| ledger.note_photo(&hash, done)).await?;
-            self.report_sealed(found, &photo, image, title);
+            self.report_sealed(found, &plan.sealed_before, image, title);
             return Ok(());
         }
         let _space =
@@ -306,8 +304,7 @@ impl WatchedFolder {
                 // The peer was killed after it had saved the file.
                 break None;
             }
-            let sealing =
-                self.me.seal_noted(noted, image.clone(), original.clone(), self.cover.clone()).await;
+            let sealing = self.me.seal_noted(noted, image.clone(), &photo, self.cover.clone()).await;
             match sealing {
                 Ok(sealed) => break Some(sealed),
                 // Nothing was sealed under the earlier request, so try once more with a new one.
@@ -341,12 +338,6 @@ impl WatchedFolder {
 
     fn report_sealed(&self, found: &Found, photo: &Photo, image: ImageId, title: String) {
         self.me.note_sealed(photo, &title, image);
-        if photo.has_location() {
-            veil_env::warn!(
-                "{} contains the location where it was taken, which its viewers get: --watch-strip-metadata removes it",
-                shown(&found.path)
-            );
-        }
         self.on_event.call(Event::Sealed { path: found.path.clone(), image, title });
     }
 

@@ -12,7 +12,7 @@ use veil_crypto::seal::{MAX_ORIGINAL_BYTES, OriginalError, SealedFile};
 use veil_env::os_error::with_causes;
 use veil_photo::taken;
 use veil_types::shown;
-use veil_user::{NotSealed, Photo, PhotoError, UserError};
+use veil_user::{NotSealed, Photo, PhotoError, Removal, UserError};
 
 use super::{
     Problem,
@@ -36,7 +36,7 @@ pub enum Examined {
 ///
 /// # Errors
 /// If the file cannot be read.
-pub fn examine(found: &Found, strip_metadata: bool) -> io::Result<Examined> {
+pub fn examine(found: &Found, removal: Removal) -> io::Result<Examined> {
     let other = |reason: &str| Ok(Examined::Other(reason.to_owned()));
     match found.kind {
         Kind::File => {}
@@ -50,7 +50,7 @@ pub fn examine(found: &Found, strip_metadata: bool) -> io::Result<Examined> {
     }
     let Some(original) = read(found)? else { return Ok(Examined::Changing) };
     let hash = blake3::hash(&original).into();
-    let photo = match Photo::new(original.clone(), strip_metadata) {
+    let photo = match Photo::new(original.clone(), removal) {
         Ok(photo) => photo,
         Err(PhotoError::Original(error @ OriginalError::Format(_))) => {
             return other(&error.to_string().replacen("the original", "it", 1));
@@ -129,7 +129,7 @@ mod tests {
 
     fn examined(folder: &Path) -> Vec<(PathBuf, String)> {
         let describe = |found: Found| {
-            let message = match examine(&found, false).unwrap() {
+            let message = match examine(&found, Removal::Location).unwrap() {
                 Examined::Photo { photo, .. } => format!("photo of {} bytes", photo.bytes().len()),
                 Examined::Other(reason) => reason,
                 Examined::Changing => "changing".to_owned(),
@@ -184,7 +184,7 @@ mod tests {
         let taken = png.encoder().bytes();
         assert!(taken.len() > plain.len());
         fs::write(&photo, &taken).unwrap();
-        let examined = examine(&list(folder.path()).unwrap()[0], true).unwrap();
+        let examined = examine(&list(folder.path()).unwrap()[0], Removal::Metadata).unwrap();
         let Examined::Photo { photo, hash, .. } = examined else { panic!("it is a photo") };
         assert_eq!((photo.bytes(), hash), (&Bytes::from(plain), blake3::hash(&taken).into()));
     }
@@ -195,9 +195,9 @@ mod tests {
         image::RgbImage::new(30, 20).save(folder.path().join("a.png")).unwrap();
         let found = list(folder.path()).unwrap().remove(0);
         image::RgbImage::new(90, 70).save(&found.path).unwrap();
-        assert!(matches!(examine(&found, false).unwrap(), Examined::Changing));
+        assert!(matches!(examine(&found, Removal::Location).unwrap(), Examined::Changing));
         fs::remove_file(&found.path).unwrap();
         std::os::unix::fs::symlink("/dev/zero", &found.path).unwrap();
-        assert!(examine(&found, false).is_err());
+        assert!(examine(&found, Removal::Location).is_err());
     }
 }

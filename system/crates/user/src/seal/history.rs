@@ -22,6 +22,8 @@ use crate::{
 pub struct PhotoHistory {
     /// Its images under the same name, those in the same album first.
     pub images: Vec<ImageId>,
+    /// Its images with the opposite choice about metadata, under any name.
+    pub similar: Vec<ImageId>,
     /// The viewers through whom it would return to somebody from whom it was taken back, under any name, with or
     /// without metadata.
     pub taken_back: BTreeSet<UserOrGroup>,
@@ -61,7 +63,8 @@ impl LoggedIn {
                 || noted == Some(sealed.image)
         });
         same.sort_by_key(|sealed| (split_title(&sealed.title).0 != album, sealed.title != title));
-        Ok(PhotoHistory { images: same.iter().map(|sealed| sealed.image).chain(hint).collect(), taken_back })
+        let images = same.iter().map(|sealed| sealed.image).chain(hint).collect();
+        Ok(PhotoHistory { images, similar: similar.iter().map(|sealed| sealed.image).collect(), taken_back })
     }
 
     /// The user's images of a photo: as it is, and with the opposite choice about metadata.

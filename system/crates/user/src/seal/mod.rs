@@ -13,7 +13,7 @@ use bytes::Bytes;
 use stego::Cover;
 use tokio::time::Instant;
 use veil_client::{ClientError, Sealed};
-use veil_crypto::seal::Original;
+use veil_crypto::seal::{Original, without_location};
 use veil_directory::{Refusal, Withdraw};
 use veil_types::{ImageId, Media};
 use veil_wire::client::NewImage;
@@ -46,18 +46,21 @@ pub struct SealRequest<'a> {
 }
 
 impl LoggedIn {
-    /// Prepares to seal a picture. If another program of this user is sealing the same one, this waits for
-    /// it.
+    /// Prepares to seal a picture [without its location](without_location). If another program of this user is sealing
+    /// the same one, this waits for it.
     ///
     /// # Errors
     /// If the picture cannot be sealed, the request cannot be written to a file first, or the other program takes too
     /// long.
     pub async fn begin_seal(&self, image: NewImage, original: Bytes) -> Result<SealRequest<'_>, UserError> {
+        let original = without_location(original).map_err(ClientError::from)?;
         self.begin_seal_at(image, original, None).await
     }
 
-    /// The same for a photo that may have a [place in a batch](Photo::queued_at).
-    #[doc(hidden)]
+    /// The same for a photo that may [keep its location](crate::Removal), or have a [place in a batch](Photo::queued_at).
+    ///
+    /// # Errors
+    /// Those of [`Self::begin_seal`].
     pub async fn begin_photo(&self, image: NewImage, photo: &Photo) -> Result<SealRequest<'_>, UserError> {
         self.begin_seal_at(image, photo.bytes().clone(), photo.queued_ms).await
     }
@@ -141,7 +144,7 @@ impl SealRequest<'_> {
                 }
             }
             let client = turn.client(&me.client);
-            let seal = client.seal_image(image.clone(), original.clone());
+            let seal = client.seal_with_location(image.clone(), original.clone());
             seal.request(turn.request).timeout(me.timeout).await
         });
         let sealed = sealed.await?;

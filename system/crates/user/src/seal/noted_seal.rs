@@ -6,16 +6,14 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use stego::Cover;
 use veil_client::{ClientError, Sealed};
-use veil_crypto::seal::Original;
 use veil_directory::Refusal;
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::NewImage;
 
 use crate::{
-    LoggedIn, UserError,
+    LoggedIn, Photo, UserError,
     device::pending::{Outcome, Turn, outcome},
     seal::device_sealer::DeviceSealer,
 };
@@ -53,13 +51,12 @@ impl LoggedIn {
         &self,
         noted: NotedSeal,
         image: NewImage,
-        original: Bytes,
+        photo: &Photo,
         cover: Arc<Cover>,
     ) -> Result<Sealed, NotSealed> {
         let NotedSeal { request, again } = noted;
-        let media = Original::check(&original).map_err(|error| NotSealed::Unknown(error.into()))?.media;
-        let device =
-            DeviceSealer::new(self, image.clone(), media, original, cover).map_err(NotSealed::Unknown)?;
+        let device = DeviceSealer::new(self, image.clone(), photo.media(), photo.bytes().clone(), cover)
+            .map_err(NotSealed::Unknown)?;
         let error = match device.seal(Turn { request, again }).await {
             Ok(sealed) => {
                 self.keep_receipt(sealed.image, &image).await;

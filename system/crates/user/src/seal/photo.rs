@@ -10,12 +10,26 @@ use std::{
 
 use bytes::Bytes;
 use stego::FormatError;
-use veil_crypto::seal::{Original, OriginalError, has_location, without_metadata};
+use veil_crypto::seal::{
+    LocationError, Original, OriginalError, has_location, without_location, without_metadata,
+};
 use veil_directory::title_of;
 use veil_types::Media;
 
 /// How much of a file shows its kind, bytes.
 const HEAD_LEN: u64 = 512;
+
+/// What is removed from a photo before it is sealed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Removal {
+    /// Nothing: viewers learn where it was taken.
+    Nothing,
+    /// Its [location](without_location), if it has one.
+    #[default]
+    Location,
+    /// All its metadata.
+    Metadata,
+}
 
 /// A photo as it will be sealed. Clones share its bytes.
 #[derive(Debug, Clone)]
@@ -24,9 +38,9 @@ pub struct Photo {
     digest: [u8; 32],
     media: Media,
     has_location: bool,
-    is_stripped: bool,
-    /// The hash of the file, if metadata was removed from it.
-    file_digest: Option<[u8; 32]>,
+    removal: Removal,
+    /// The owner's file, if something was removed from it.
+    file: Option<Bytes>,
     pub(super) queued_ms: Option<u64>,
 }
 
@@ -43,9 +57,9 @@ pub enum PhotoError {
     /// Its metadata was to be removed.
     #[error("its metadata cannot be removed: {0}")]
     Metadata(OriginalError),
-    /// A location is left in a place that cannot be told from the picture.
-    #[error("its location cannot be removed")]
-    Location,
+    /// Its viewers would learn where it was taken.
+    #[error(transparent)]
+    Location(#[from] LocationError),
 }
 
 impl PhotoError {
@@ -67,42 +81,51 @@ impl PhotoError {
 }
 
 impl Photo {
-    /// Checks one of many files, and removes its metadata if asked to. Otherwise, no byte changes.
+    /// Checks one of many files, and removes from it what `removal` says.
     ///
     /// # Errors
-    /// If it is no photo, is a sealed image, or its metadata cannot be removed.
-    pub fn new(file: Bytes, strip_metadata: bool) -> Result<Self, PhotoError> {
+    /// If it is no photo, is a sealed image, or the removal fails.
+    pub fn new(file: Bytes, removal: Removal) -> Result<Self, PhotoError> {
         if stego::carrier::is_marked(&file) {
             return Err(PhotoError::Sealed);
         }
-        Self::chosen(file, strip_metadata)
+        Self::chosen(file, removal)
     }
 
     /// Like [`Self::new`], for a file that the user has chosen by itself. It may be a sealed image.
     ///
     /// # Errors
-    /// If it is no photo, or its metadata cannot be removed.
-    pub fn chosen(mut bytes: Bytes, strip_metadata: bool) -> Result<Self, PhotoError> {
-        let media = Original::check(&bytes)?.media;
-        let file_digest = strip_metadata.then(|| blake3::hash(&bytes).into());
-        if strip_metadata {
-            bytes = without_metadata(bytes).map_err(PhotoError::Metadata)?;
-        }
-        match has_location(&bytes) {
-            true if strip_metadata => Err(PhotoError::Location),
-            has_location => {
-                let digest = blake3::hash(&bytes).into();
-                Ok(Self {
-                    bytes,
-                    digest,
-                    media,
-                    has_location,
-                    is_stripped: strip_metadata,
-                    file_digest,
-                    queued_ms: None,
-                })
+    /// If it is no photo, or the removal fails.
+    pub fn chosen(file: Bytes, removal: Removal) -> Result<Self, PhotoError> {
+        let media = Original::check(&file)?.media;
+        let bytes = match removal {
+            Removal::Nothing => file.clone(),
+            Removal::Location => without_location(file.clone())?,
+            Removal::Metadata => {
+                without_location(without_metadata(file.clone()).map_err(PhotoError::Metadata)?)?
             }
-        }
+        };
+        Ok(Self {
+            digest: blake3::hash(&bytes).into(),
+            media,
+            has_location: removal == Removal::Nothing && has_location(&bytes),
+            removal,
+            file: (file != bytes).then_some(file),
+            bytes,
+            queued_ms: None,
+        })
+    }
+
+    /// The owner's file, if it was changed only because it has a location.
+    pub fn located_file(&self) -> Option<&Bytes> {
+        self.file.as_ref().filter(|_| self.removal == Removal::Location)
+    }
+
+    /// The photo of that file.
+    pub fn with_location(&self) -> Option<Self> {
+        let bytes = self.located_file()?.clone();
+        let digest = blake3::hash(&bytes).into();
+        Some(Self { bytes, digest, has_location: true, removal: Removal::Nothing, file: None, ..*self })
     }
 
     /// Sets the time with which its image's id begins. Photos are sealed in parallel, and only their ids order those
@@ -137,8 +160,8 @@ impl Photo {
 
     /// The hash that it would have with the opposite choice about metadata, if that differs.
     pub(crate) fn other_digest(&self) -> Option<[u8; 32]> {
-        let stripped = || Some(blake3::hash(&without_metadata(self.bytes.clone()).ok()?).into());
-        self.file_digest.or_else(stripped).filter(|other| *other != self.digest)
+        let other = self.file.clone().or_else(|| without_metadata(self.bytes.clone()).ok())?;
+        (other != self.bytes).then(|| blake3::hash(&other).into())
     }
 
     /// Its format.
@@ -146,7 +169,7 @@ impl Photo {
         self.media
     }
 
-    /// Whether viewers would learn where it was taken. Its owner has to be told.
+    /// Whether viewers would learn where it was taken.
     pub fn has_location(&self) -> bool {
         self.has_location
     }
@@ -164,7 +187,7 @@ impl Photo {
             KeptNames::Undated => !tells_time(file_name),
             KeptNames::All => true,
         };
-        if is_kept || !self.is_stripped { title_of(file_name) } else { String::new() }
+        if is_kept || self.removal != Removal::Metadata { title_of(file_name) } else { String::new() }
     }
 }
 
@@ -225,7 +248,10 @@ mod tests {
         ] {
             let path = folder.path().join("file");
             std::fs::write(&path, content).unwrap();
-            assert_eq!(Photo::new(content.to_vec().into(), false).unwrap_err().is_no_photo(), is_no_photo);
+            assert_eq!(
+                Photo::new(content.to_vec().into(), Removal::Location).unwrap_err().is_no_photo(),
+                is_no_photo
+            );
             assert_eq!(Photo::rule_out(&path).unwrap().is_some(), is_no_photo);
         }
     }
@@ -270,9 +296,11 @@ mod tests {
     #[test]
     fn without_metadata_there_is_no_location_and_no_title() {
         let file = Bytes::from([&test_photo()[..], b"exif:GPSLatitude='52,30.9N'"].concat());
-        let exact = Photo::new(file.clone(), false).unwrap();
+        let exact = Photo::new(file.clone(), Removal::Nothing).unwrap();
         assert_eq!((exact.bytes(), exact.has_location(), &*exact.title("a.jpg")), (&file, true, "a.jpg"));
-        let stripped = Photo::new(file, true).unwrap();
+        let usual = Photo::new(file.clone(), Removal::default()).unwrap();
+        assert_eq!((has_location(usual.bytes()), &*usual.title("a.jpg")), (false, "a.jpg"));
+        let stripped = Photo::new(file, Removal::Metadata).unwrap();
         assert_eq!((stripped.has_location(), &*stripped.title("a.jpg")), (false, ""));
     }
 }

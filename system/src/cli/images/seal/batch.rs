@@ -22,7 +22,7 @@ use veil_peer::{
 use veil_types::{ImageId, count_of};
 use veil_user::{AlbumName, LoggedIn, Photo, PhotoError, UserError, split_title};
 
-use super::{Done, Sealing, report, sealed_name};
+use super::{Done, Sealing, refused, report, sealed_name};
 use crate::cli::{
     args::session::UserArgs,
     complain, read_file, read_sealed, tell,
@@ -159,9 +159,9 @@ fn holds_for_all(error: &anyhow::Error) -> bool {
 /// Tells what has become of a file. Fails if that cannot be printed, because nobody would learn about the others.
 fn count(sealing: &Sealing, result: anyhow::Result<Done>, counts: &mut Counts) -> anyhow::Result<()> {
     let told = result.and_then(|done| {
-        let (is_new, is_first) = (done.is_new, counts.with_location == 0);
+        let is_new = done.is_new;
         counts.with_location += usize::from(done.has_location);
-        done.tell(sealing, is_first).map(|_| is_new)
+        done.tell(sealing).map(|_| is_new)
     });
     match told {
         Ok(true) => counts.sealed += 1,
@@ -190,10 +190,10 @@ impl Sealing {
         let queued_ms = system_clock()().max(self.queued_ms.get() + 1);
         self.queued_ms.set(queued_ms);
         let _room = Batch::room(path.metadata().with_context(|| shown(path))?.len()).await;
-        let (file, strip_metadata) = (read_file(path, MAX_ORIGINAL_BYTES)?, self.options.strip_metadata);
-        let photo = match spawn_blocking(move || Photo::new(file.into(), strip_metadata)).await? {
+        let (file, removal) = (read_file(path, MAX_ORIGINAL_BYTES)?, self.options.removal());
+        let photo = match spawn_blocking(move || Photo::new(file.into(), removal)).await? {
             Err(reason) if reason.is_skipped(path) => return Err(skipped(path, reason)),
-            photo => photo.with_context(|| shown(path))?.queued_at(Some(queued_ms)),
+            photo => photo.map_err(|error| refused(path, error))?.queued_at(Some(queued_ms)),
         };
         let is_forced = matches!(self.options.force.existing(), Existing::Replaced);
         let (title, mut output) = (self.title(path, &photo)?, outputs.first().context("no output")?);
@@ -208,13 +208,14 @@ impl Sealing {
             ));
         }
         let finish = |done: Done| Done { withheld: plan.withheld.clone(), ..done };
+        let before = &plan.sealed_before;
         for candidate in outputs {
             output = candidate;
             let bytes =
                 output.is_file().then(|| read_sealed(output, me.timeout)).transpose()?.map(Bytes::from);
             let Some((Ok(file), bytes)) = bytes.map(|bytes| (SealedFile::read(&bytes), bytes)) else { break };
             let image = file.block.unverified().image;
-            let completed = match me.is_sealed_from(file, &photo).await {
+            let completed = match me.is_sealed_from(file, before).await {
                 Ok(false) => continue,
                 Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => None,
                 Err(error) => return Err(error).context(shown(path)),
@@ -224,20 +225,20 @@ impl Sealing {
                 {
                     continue;
                 }
-                Ok(true) => plan.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
+                Ok(true) => plan.batch.complete(me, image, before, Some(bytes)).await.context(shown(path))?,
             };
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
             let sealed = completed.ok_or_else(withdrawn)?;
             self.move_to_album(me, image).await.context(shown(path))?;
-            return done_before(path, &photo, &sealed, &title, output).map(finish);
+            return done_before(path, before, &sealed, &title, output).map(finish);
         }
         let prepared = self.prepare_output(path, photo.clone(), output)?;
         // Its sealed file may have been moved or deleted, or be on another device.
-        if let Some(sealed) = plan.reuse(me, &photo, &title).await.context(shown(path))? {
+        if let Some(sealed) = plan.reuse(me, &title).await.context(shown(path))? {
             let image = sealed.image;
             prepared.output.write(&sealed.png)?;
             self.move_to_album(me, image).await.context(shown(path))?;
-            return done_before(path, &photo, &sealed, &title, output).map(finish);
+            return done_before(path, before, &sealed, &title, output).map(finish);
         }
         prepared.seal_as(me, &plan.batch).await.map(finish)
     }
@@ -272,7 +273,7 @@ fn done_before(
     output: &Path,
 ) -> anyhow::Result<Done> {
     let (image, has_location) = (sealed.image, photo.has_location());
-    let report = report(sealed, title, output, false, has_location)?;
+    let report = report(sealed, title, output, false, photo)?;
     Ok(Done {
         path: path.to_owned(),
         image,

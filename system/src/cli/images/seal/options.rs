@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use clap::Args;
 use veil_peer::{Extras, ThumbnailFor};
 use veil_types::{GroupName, UserName};
-use veil_user::{AlbumName, KeptNames};
+use veil_user::{AlbumName, KeptNames, Removal};
 
 use super::{is_batch, parse_grant, parse_group_grant};
 use crate::cli::{
@@ -38,7 +38,11 @@ pub(crate) struct SealOptions {
     /// Remove metadata from the photo before it is sealed, such as the place, the time and the camera. Pixels,
     /// orientation and colour profile stay. The file name is not used as the title.
     #[arg(long)]
-    pub(super) strip_metadata: bool,
+    strip_metadata: bool,
+    /// Let viewers learn where the photo was taken. By default, a photo that has a location loses it, together with its
+    /// other metadata. Your own file stays as it is.
+    #[arg(long, conflicts_with = "strip_metadata")]
+    keep_location: bool,
     /// Use file names as titles in spite of --strip-metadata. Some cameras write the time into them.
     #[arg(long)]
     keep_names: bool,
@@ -62,7 +66,8 @@ pub(crate) struct SealOptions {
     /// Make no preview at all.
     #[arg(long)]
     no_thumbnail: bool,
-    /// Also keep the photo in your library, in the folder `originals`, as it was sealed. Any program of yours can open it
+    /// Also keep the photo in your library, in the folder `originals`, with its location unless you strip
+    /// its metadata. Any program of yours can open it
     /// there. Your peer does not serve it.
     #[arg(long)]
     keep_original: bool,
@@ -72,8 +77,8 @@ pub(crate) struct SealOptions {
 
 impl SealOptions {
     /// The defaults, with these grants.
-    pub(crate) fn granting(grants: &BTreeMap<UserName, u32>) -> Self {
-        Self { grants: grants.clone().into_iter().collect(), ..Self::default() }
+    pub(crate) fn granting(grants: &BTreeMap<UserName, u32>, keep_location: bool) -> Self {
+        Self { grants: grants.clone().into_iter().collect(), keep_location, ..Self::default() }
     }
 
     /// Checks that these photos can be sealed together.
@@ -98,6 +103,10 @@ impl SealOptions {
         Ok(())
     }
 
+    pub(super) fn removal(&self) -> Removal {
+        removal(self.strip_metadata, self.keep_location)
+    }
+
     pub(super) fn kept_names(&self) -> KeptNames {
         match (self.keep_names, self.keep_undated_names) {
             (true, _) => KeptNames::All,
@@ -114,6 +123,15 @@ impl SealOptions {
             (false, false) => ThumbnailFor::Owner,
         };
         Extras { thumbnail, original: self.keep_original }
+    }
+}
+
+/// What two options that exclude each other ask for.
+pub(crate) fn removal(strip_metadata: bool, keep_location: bool) -> Removal {
+    match (strip_metadata, keep_location) {
+        (true, _) => Removal::Metadata,
+        (false, true) => Removal::Nothing,
+        (false, false) => Removal::Location,
     }
 }
 

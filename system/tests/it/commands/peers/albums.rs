@@ -198,7 +198,7 @@ fn a_paired_device_gets_the_photos_and_neither_device_disturbs_the_other() {
     // This device has not sealed it, and looks into its copy.
     let located = located_photo();
     fs::write(scene.at("home.jpg"), located).unwrap();
-    succeeds("seal home.jpg --title home");
+    succeeds("seal home.jpg --title home --keep-location");
     until("the photo arrives", || done(&scene, "library --user anna").matches(" anna").count() == 4);
     let granted = scene.run("grant home ben 1 --user anna".split(' '));
     assert!(granted.err.contains("veil: viewers get the location of image"), "{granted:?}");

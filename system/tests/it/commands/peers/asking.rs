@@ -80,3 +80,20 @@ fn a_running_peer_sends_what_waited_for_the_cluster() {
     assert_eq!(settled["end"], "done", "{settled}");
     assert_eq!(scene.left(), 0);
 }
+
+#[test]
+fn no_rule_gives_a_location_away() {
+    let scene = Scene::new();
+    let anna = |line: &str| scene.done(line.split(' ').chain(["--user", "anna"]));
+    std::fs::write(scene.at("home.jpg"), crate::commands::photos::located_photo()).unwrap();
+    anna("rules --for ben=1");
+    // Requests are answered in the order of their images.
+    for line in ["-o located.png --title located --keep-location", "-o clean.png --title clean"] {
+        anna(&format!("seal home.jpg {line}"));
+    }
+    for file in ["located.png", "clean.png"] {
+        scene.done(["request", "anna", file, "--views", "1", "--user", "ben"]);
+    }
+    assert_eq!(Peer::spawn(&scene, "anna", &[]).wait_for("answered")["title"], "clean");
+    assert!(anna("requests").contains("ben asks"));
+}

@@ -3,6 +3,7 @@
 use std::{fs, process::Stdio, thread, time::Duration};
 
 use serde_json::Value;
+use veil::seal::has_location;
 
 use super::Peer;
 use crate::commands::scene::{Scene, until};
@@ -164,4 +165,30 @@ fn the_old_photos_of_a_drive_that_is_mounted_later_are_left() {
     fs::write(scene.at("photos/zoo.png"), photo(2)).unwrap();
     wait_for(&anna, "sealed", "zoo.png");
     assert_eq!(scene.images("ben").len(), 2);
+}
+
+#[test]
+fn watched_and_sent_photos_lose_their_location_unless_it_is_to_be_kept() {
+    let scene = scene();
+    let (ben, _) = Peer::start(&scene, "ben", &[]);
+    let arrives_with_location = || {
+        let image = ben.wait_for("arrived")["image"].take();
+        scene.done(["view", image.as_str().unwrap(), "--user", "ben", "-o", "opened", "--force"]);
+        has_location(&fs::read(scene.at("opened")).unwrap())
+    };
+    let write = |name: &str, number| {
+        fs::write(scene.at(name), [&photo(number)[..], b"exif:GPSLatitude='52,30.9N'"].concat()).unwrap();
+    };
+    for (number, watch, send) in
+        [(1, None, None), (3, Some("--watch-keep-location"), Some("--keep-location"))]
+    {
+        let anna = Peer::spawn(&scene, "anna", &Vec::from_iter(WATCH.into_iter().chain(watch)));
+        anna.wait_for("watching");
+        write(&format!("photos/{number}.png"), number);
+        assert_eq!(arrives_with_location(), watch.is_some());
+        let sent = format!("{number}.png");
+        write(&sent, number + 1);
+        scene.done(["send", &sent, "--to", "ben=1", "--user", "anna"].into_iter().chain(send));
+        assert_eq!(arrives_with_location(), send.is_some());
+    }
 }
