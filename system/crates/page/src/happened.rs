@@ -59,6 +59,7 @@ pub fn sentence(event: &Event) -> String {
                 SettledAs::Refused(refusal) => {
                     filled("happened.refused", &[("change", &change), ("reason", refusal)])
                 }
+                SettledAs::Overruled => filled("happened.overruled", &[("change", &change)]),
                 SettledAs::Unknown => filled("happened.unknown", &[("change", &change)]),
             }
         }

@@ -33,6 +33,11 @@ impl LoggedIn {
         Device { home, client, timeout, on_progress }
     }
 
+    /// Whether the user has no other device, which could have changed something.
+    pub(crate) async fn is_only_device(&self) -> Result<bool, ClientError> {
+        Ok(self.devices().await?.others().next().is_none())
+    }
+
     async fn impatient_device(&self) -> Device {
         let timeout = self.short_deadline(BRIEF).await.saturating_duration_since(Instant::now());
         Device { timeout, ..self.device() }

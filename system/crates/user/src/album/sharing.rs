@@ -86,7 +86,18 @@ impl LoggedIn {
         }
         self.note_ineffective(wanted.iter().filter_map(|one| revoke(one).as_revocation()));
         let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
-        Ok(meant.map(|grant| self.grant(grant.image, &grant.whom, 0)).collect())
+        let mut meant = Vec::from_iter(meant.map(|grant| (grant.image, grant.whom.clone())));
+        // The directory does not know of a first grant that is still queued.
+        for waiting in self.queue().waiting().unwrap_or_default() {
+            if let Some((image, whom, 1..)) = waiting.change.views_set()
+                && images.contains(&image)
+                && from.is_none_or(|from| *from == whom)
+                && !meant.contains(&(image, whom.clone()))
+            {
+                meant.push((image, whom));
+            }
+        }
+        Ok(meant.iter().map(revoke).collect())
     }
 
     /// The one request that asks for views of each photo of an album. It names the first photo, and stays with the album

@@ -6,6 +6,7 @@
 
 mod change;
 mod file;
+mod overruled;
 pub(crate) mod revocation;
 
 use std::{
@@ -66,6 +67,8 @@ pub enum SettledAs {
     Refused(Refusal),
     /// It may have taken effect long ago, which can no longer be determined. It is not repeated.
     Unknown,
+    /// It was dropped, because it could have undone a later revocation.
+    Overruled,
 }
 
 impl fmt::Display for Settled {
@@ -75,6 +78,11 @@ impl fmt::Display for Settled {
         match &self.end {
             SettledAs::Done => write!(f, "done now, queued at {at}: {change}"),
             SettledAs::Refused(refusal) => write!(f, "refused, queued at {at}: {change}: {refusal}"),
+            SettledAs::Overruled => write!(
+                f,
+                "dropped, queued at {at}: {change}: that could undo a later revocation or block. If you still want it, \
+                 grant the views again"
+            ),
             SettledAs::Unknown => write!(
                 f,
                 "outcome unknown, and not tried again, queued at {at}: {change}. `veil describe` \
@@ -187,9 +195,14 @@ impl Queue {
     /// # Errors
     /// If the cluster does not answer, another program delivers the queue for too long, or a file cannot be used. The
     /// rest stays in the queue.
-    pub async fn deliver(&self, timeout: Duration, on_settled: impl FnMut(Settled)) -> Result<(), UserError> {
+    pub async fn deliver(
+        &self,
+        timeout: Duration,
+        mut on_settled: impl FnMut(Settled),
+    ) -> Result<(), UserError> {
         let deadline = Instant::now() + timeout;
         self.compare_with_directory(deadline).await?;
+        Box::pin(self.drop_overruled(deadline, &mut on_settled)).await?;
         let ask = async |change: &QueuedChange, turn: Turn| change.ask(&self.me.client, turn, deadline).await;
         self.deliver_by(ask, timeout, on_settled).await
     }

@@ -172,7 +172,9 @@ impl LoggedIn {
         for change in &changes {
             let turn = Turn { request: self.client.request_id(), again: false };
             match change.ask(&self.client, turn, self.deadline()).await {
-                Err(ClientError::Refused(Refusal::UnknownImage { .. } | Refusal::UnknownGroup { .. })) => {}
+                Err(ClientError::Refused(
+                    Refusal::UnknownImage { .. } | Refusal::UnknownGroup { .. } | Refusal::NoGrant { .. },
+                )) => {}
                 done => done?,
             }
         }

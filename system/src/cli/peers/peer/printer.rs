@@ -132,6 +132,7 @@ fn as_json(event: &Event) -> Value {
             let (end, reason) = match end {
                 SettledAs::Done => ("done", None),
                 SettledAs::Refused(refusal) => ("refused", Some(refusal.to_string())),
+                SettledAs::Overruled => ("overruled", None),
                 SettledAs::Unknown => ("unknown", None),
             };
             json!({ "event": "settled", "change": waiting.change.to_string(), "end": end, "reason": reason })

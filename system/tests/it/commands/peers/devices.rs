@@ -2,10 +2,11 @@
 
 use std::{fs, process::Command};
 
+use rustix::process::Signal;
 use serde_json::Value;
 
 use super::Peer;
-use crate::commands::scene::{Ended, Scene, until};
+use crate::commands::scene::{Ended, Scene, signal, until};
 
 /// A home folder of anna.
 struct Device<'a> {
@@ -239,4 +240,36 @@ fn a_peer_does_not_log_in_again_after_its_session_was_ended_on_purpose() {
         let devices = desktop.done("devices");
         assert_eq!((devices.as_array().unwrap().len(), &devices[1]["logged_in"]), (2, &false.into()));
     }
+}
+
+#[test]
+fn a_queued_grant_does_not_undo_what_another_device_has_taken_back_since() {
+    let scene = Scene::new();
+    for name in ["carl", "dora"] {
+        scene.done(["register", name, "--no-password"]);
+    }
+    let desktop = Device::first(&scene);
+    desktop.done("login anna");
+    let laptop = desktop.pair("laptop");
+    for line in ["-o 1.png", "-o 2.png --album Trip", "-o 3.png"] {
+        desktop.done(&format!("seal photo.png --for ben=3 {line}"));
+    }
+    let nodes = scene.stop_nodes();
+    for line in ["1.png ben 5", "2.png carl 5", "3.png dora 5", "3.png ben 7"] {
+        assert_eq!(scene.run(format!("grant {line} --timeout 200ms").split(' ')).code, Some(75));
+    }
+    signal(&nodes, Signal::CONT);
+    for line in ["revoke 1.png ben", "album revoke Trip", "block dora"] {
+        laptop.done(line);
+    }
+    let mut told = String::new();
+    until("the queue is empty", || {
+        told += &scene.run(["list"]).err;
+        scene.done(["queue"]).starts_with("nothing")
+    });
+    assert_eq!(told.matches("dropped, queued at").count(), 3, "{told}");
+    assert_eq!(
+        ["ben", "carl", "dora"].map(|user| scene.images(user)),
+        [vec![Some(0), Some(0), Some(7)], vec![], vec![]]
+    );
 }
