@@ -28,7 +28,7 @@ use veil_env::{
     system_clock,
 };
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, Relogin};
 use veil_wire::client::with_seen;
 
 use crate::{
@@ -100,8 +100,6 @@ pub struct Options {
     pub on_login: Box<dyn Fn(LoggedIn) + Send + Sync>,
     /// Without one, the peer keeps its client.
     pub route: Option<Box<dyn Route>>,
-    /// Whether the peer ends if its session is over before it was first online. It may have been revoked.
-    pub stays_logged_out: bool,
 }
 
 /// Runs a user's peer until `end` completes.
@@ -120,7 +118,6 @@ pub async fn run(
         on_returning: Box::new(drop),
         on_login: Box::new(drop),
         route: None,
-        stays_logged_out: false,
     };
     run_with(me, settings, options, on_event, end).await
 }
@@ -154,10 +151,10 @@ pub async fn run_with(
         Peer { settings, options, on_event, key, cluster, live_library, watched, was_online: false };
     let mut end = pin!(end);
     while let Ended::Session { saw_outage } = Box::pin(run_session(&mut peer, &me, &mut end)).await? {
-        let stays_out = peer.options.stays_logged_out && !peer.was_online;
+        let when = if peer.was_online { Relogin::InUse } else { Relogin::AtStart };
         me = tokio::select! {
             () = &mut end => break,
-            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, stays_out)) => next?,
+            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, when)) => next?,
         };
         (peer.options.on_login)(me.clone());
     }

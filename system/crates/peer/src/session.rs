@@ -81,12 +81,12 @@ async fn keep_renewing(mut me: LoggedIn) -> Infallible {
 /// device will bring up to date.
 ///
 /// # Errors
-/// If the user has ended the session on purpose.
+/// If the user has ended the session, or [may have](Relogin).
 pub async fn next(
     mut me: LoggedIn,
     route: Option<&dyn Route>,
     saw_outage: bool,
-    stays_logged_out: bool,
+    when: Relogin,
 ) -> Result<LoggedIn, PeerError> {
     let mut pause = POLL;
     let mut refused_at = None;
@@ -96,7 +96,7 @@ pub async fn next(
         if let Some(client) = route.filter(|route| is_first || route.has_moved()).and_then(Route::connect) {
             me.client = client;
         }
-        match me.relogin(if stays_logged_out { Relogin::Never } else { Relogin::IfLost }).await {
+        match me.relogin(when).await {
             Ok(me) => return Ok(me),
             Err(UserError::Client(ClientError::NotProven))
                 if saw_outage && refused_at.get_or_insert_with(Instant::now).elapsed() < MAX_REFUSED =>

@@ -99,7 +99,7 @@ pub(crate) async fn with_checkpoint<T>(
 /// Takes a checkpoint. After a rollback, it logs in again, and repeats what was lost.
 async fn notice_rollback(me: &LoggedIn, timeout: Duration) {
     if matches!(LoggedIn { timeout, ..me.clone() }.check_history().await, Ok(true)) {
-        match Box::pin(me.relogin(Relogin::IfLost)).await {
+        match Box::pin(me.relogin(Relogin::InUse)).await {
             Ok(me) => Box::pin(catch_up(&me)).await,
             Err(_) => {
                 complain("the cluster has lost changes of yours: log in again, so that they are repeated");

@@ -62,7 +62,7 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
         || anyhow::Ok(!print && who.user.is_none() && who.cluster.device()?.home.last_user()?.is_none());
     let me = match join || is_newcomer()? {
         true => None,
-        false => match session(&who, veil_user::Relogin::Always).await {
+        false => match session(&who, veil_user::Relogin::ByUser).await {
             // The page asks for a pairing code or a recovery code.
             Err(error) if !print && error.is::<KeyRefused>() => {
                 complain(error);
@@ -96,7 +96,7 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
             complain(with_causes(error.as_ref()));
         }
     };
-    keep(me, Settings::default(), None, false, &who, on_page).await
+    keep(me, Settings::default(), None, &who, on_page).await
 }
 
 /// Waits until the user has joined, and then runs their peer, to whose page the browser goes.
@@ -117,7 +117,7 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
             return Ok(());
         }
         welcome.close();
-        return keep(me, Settings::default(), None, false, &who, |place| form.answer(Ok(place))).await;
+        return keep(me, Settings::default(), None, &who, |place| form.answer(Ok(place))).await;
     }
 }
 

@@ -103,10 +103,9 @@ pub(crate) struct PeerArgs {
     /// it, and without its other metadata.
     #[arg(long, requires = "watch", conflicts_with = "watch_strip_metadata")]
     watch_keep_location: bool,
-    /// If your session on this device has ended, for whatever reason, exit until you run `veil login`. Without this option, a
-    /// peer that starts logs in again with your key, and says so.
-    #[arg(long)]
-    stay_logged_out: bool,
+    /// The default. Service units have it.
+    #[arg(long = "stay-logged-out", hide = true)]
+    _stay_logged_out: bool,
     #[command(flatten)]
     who: UserArgs,
 }
@@ -203,15 +202,15 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
         removal: removal(watch_strip_metadata, args.watch_keep_location),
         ..rule
     });
-    let me = session(&who, if args.stay_logged_out { Relogin::Never } else { Relogin::Always }).await?;
+    let me = session(&who, Relogin::AtStart).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
         Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
-    keep(me, settings, args.quota, args.stay_logged_out, &who, |_| {}).await
+    keep(me, settings, args.quota, &who, |_| {}).await
 }
 
-/// The session in which a peer starts. If it has ended, the key on this device begins another one.
+/// The session in which a peer starts. If it has ended, the key on this device [may](Relogin) begin another one.
 pub(super) async fn session(who: &UserArgs, when: Relogin) -> anyhow::Result<LoggedIn> {
     let me = who.session().await?;
     let sessions = me.client.sessions(me.user.clone()).deadline(me.short_deadline(SESSION_CHECK).await).await;
@@ -222,12 +221,8 @@ pub(super) async fn session(who: &UserArgs, when: Relogin) -> anyhow::Result<Log
         // The peer tries again, and meanwhile the page shows the user's own images.
         Err(UserError::Client(error)) if error.is_unanswered() => Ok(me),
         Err(UserError::Client(ClientError::NotProven)) => Err(KeyRefused(me.user).into()),
-        Err(error @ UserError::NotLoggedIn { .. }) => {
-            // Otherwise its expiry, or a later restore, would be a reason to log in.
-            me.home.forget_session(&me.user)?;
-            Err(anyhow::Error::new(error)
-                .context("the session was ended from another device or by a restore, or has expired"))
-        }
+        Err(error @ UserError::NotLoggedIn { .. }) => Err(anyhow::Error::new(error)
+            .context("the session was ended from another device or by a restore, or has expired")),
         me => Ok(me?),
     }
 }
@@ -237,7 +232,6 @@ pub(crate) async fn keep(
     me: LoggedIn,
     settings: Settings,
     quota: Option<u64>,
-    stays_logged_out: bool,
     who: &UserArgs,
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
@@ -268,14 +262,7 @@ pub(crate) async fn keep(
     });
     let told = news.clone();
     let on_login = Box::new(move |me| told.note_login(me));
-    let options = Options {
-        quota,
-        on_report,
-        on_returning,
-        on_login,
-        stays_logged_out,
-        route: Some(who.cluster.route()?),
-    };
+    let options = Options { quota, on_report, on_returning, on_login, route: Some(who.cluster.route()?) };
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;

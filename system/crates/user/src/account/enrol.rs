@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use veil_client::{ClientError, Credential};
 use veil_crypto::identity::SessionToken;
 use veil_directory::{Refusal, extension::device::Enrol};
+use veil_env::system_clock;
 use veil_types::UserName;
 
 use crate::{Device, LoggedIn, UserError};
@@ -53,6 +54,15 @@ impl LoggedIn {
 
     /// Gives a copied home folder a session of its own, if the cluster answers.
     async fn leave_shared_session(&mut self) -> Result<(), UserError> {
+        let sessions = self.client.sessions(self.user.clone()).timeout(self.timeout).await;
+        match sessions {
+            // Revoking a session also ends its copies.
+            Err(ClientError::Refused(Refusal::NoSession)) if self.session.expires_ms > system_clock()() => {
+                return Err(UserError::NotLoggedIn { user: self.user.clone() });
+            }
+            Err(error) if error.is_unanswered() => return Ok(()),
+            _ => {}
+        }
         match self.log_in_again().await {
             // The key was replaced, so the copy has no right to the original's session either.
             Err(UserError::Client(ClientError::NotProven)) => {

@@ -6,15 +6,18 @@ use veil_env::system_clock;
 
 use crate::{Device, LoggedIn, UserError};
 
-/// When a session that has ended is replaced.
+/// Who wants to replace a session that has ended. One that the user has ended is never replaced.
+///
+/// An expiry or a restore hides whether another device had revoked the session before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Relogin {
-    /// Whatever has ended it. If the user has, that is reported.
-    Always,
-    /// If it has expired, or the cluster was restored; not if the user has ended it.
-    IfLost,
-    /// Not at all, because an expiry or a restore hides whether the user has ended it.
-    Never,
+    /// The user, who opens the page. It is replaced after an expiry or a restore.
+    ByUser,
+    /// A program that has been using it, and would have noticed a revocation before a restore. After an expiry, it is
+    /// replaced only on the user's only device.
+    InUse,
+    /// A program that starts unattended. It is replaced only on the user's only device.
+    AtStart,
 }
 
 impl LoggedIn {
@@ -35,9 +38,6 @@ impl LoggedIn {
         let device = Device { client: me.client.without_session(), ..me.device() };
         // The session may be newer than what a rollback has left.
         device.check_history(user).await?;
-        if when == Relogin::Never {
-            return Err(UserError::NotLoggedIn { user: user.clone() });
-        }
         let repeated = device.reconcile_key(user).await?;
         if let Some(repeated) = repeated {
             veil_env::warn!("{}", repeated.explain(user));
@@ -45,30 +45,32 @@ impl LoggedIn {
         // Only a user who is logged in can ask about restores.
         let session = device.open_session(user, &Credential::Key(home.own_key(user)?)).await?;
         let client = device.client.in_session(session.token.clone());
+        // Otherwise it would be listed as a device of its own.
+        device.enrol(user, &session.token).await?;
         let has_expired = me.session.expires_ms <= system_clock()();
-        // The cluster no longer knows whether it was revoked before that.
-        if has_expired {
-            veil_env::warn!(
-                "the session of {user} on this device is over, and the device logs in again with its key"
-            );
-        }
-        let mut is_wanted = match has_expired || repeated.is_some() {
-            true => Ok(true),
-            false => me.has_missed_restore(&client).await,
+        let is_wanted = async {
+            if repeated.is_some() {
+                return Ok(true);
+            }
+            if !has_expired && !me.has_missed_restore(&client).await? {
+                // Otherwise its expiry, or a later restore, would hide the revocation.
+                if home.session(user)?.is_some_and(|stored| stored.token == me.session.token) {
+                    home.forget_session(user)?;
+                }
+                return Ok(false);
+            }
+            let new = Self { client: client.clone(), session: session.clone(), ..me.clone() };
+            Ok::<_, UserError>(
+                when == Relogin::ByUser
+                    || (when == Relogin::InUse && !has_expired)
+                    || new.is_only_device().await?,
+            )
         };
-        if when == Relogin::Always && !has_expired {
-            veil_env::warn!(
-                "the session of {user} on this device was ended or revoked, and the device has logged in again with its key. \
-                 `veil peer --stay-logged-out` would not. To keep a device out, use `veil devices lock-out` on another one"
-            );
-            is_wanted = Ok(true);
-        }
+        let is_wanted = is_wanted.await;
         let stored = home.session(user)?;
         if matches!(is_wanted, Ok(true)) && stored.is_some() {
             device.adopt_session(user, &session).await?;
         } else {
-            // Otherwise it would be listed as a device of its own.
-            device.enrol(user, &session.token).await?;
             let end = EndSession { user: user.clone(), session: session.token.id() };
             let _ = client.end_session(end).timeout(me.timeout).await;
             is_wanted?;

@@ -232,7 +232,7 @@ fn a_peer_does_not_log_in_again_after_its_session_was_ended_on_purpose() {
     let desktop = Device::first(&scene);
     let laptop = desktop.pair("laptop");
     for (device, line) in [(&desktop, "logout --all"), (&laptop, "logout")] {
-        // A peer that starts does log in.
+        laptop.done("login anna");
         let mut peer = laptop.peer();
         device.done(line);
         until("the peer ends", || peer.child.try_wait().unwrap().is_some());
@@ -272,4 +272,32 @@ fn a_queued_grant_does_not_undo_what_another_device_has_taken_back_since() {
         ["ben", "carl", "dora"].map(|user| scene.images(user)),
         [vec![Some(0), Some(0), Some(7)], vec![], vec![]]
     );
+}
+
+#[test]
+fn an_expiry_lets_a_peer_log_in_only_if_no_other_device_can_have_revoked_its_session() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let path = scene.home().join("users/anna.session");
+    let expire = || {
+        let session = fs::read_to_string(&path).unwrap();
+        desktop.done("logout");
+        fs::write(&path, format!("{}\n1\n", session.lines().next().unwrap())).unwrap();
+        fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
+    };
+    expire();
+    desktop.peer().kill();
+    desktop.pair("laptop");
+    expire();
+    desktop.refused("peer", "veil login anna");
+    Peer::of(desktop.command("open --print")).wait_for("online");
+}
+
+#[test]
+fn a_copy_of_a_revoked_session_stays_logged_out() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let copy = desktop.copy("copy");
+    desktop.done("logout --all");
+    copy.refused("list", "not logged in");
 }

@@ -174,21 +174,16 @@ fn photos_that_were_sealed_into_a_new_folder_before_the_first_peer_are_delivered
 }
 
 #[test]
-fn a_revoked_session_returns_with_a_warning_or_not_at_all() {
+fn a_revoked_session_does_not_return() {
     let scene = Scene::new();
     let session = scene.home().join("users/anna.session");
-    // As if another device had ended it.
-    let revoke = || {
+    for command in ["peer", "peer --stay-logged-out", "open --print"] {
+        scene.done(["login", "anna"]);
+        // As if another device had ended it.
         fs::copy(&session, scene.at("session")).unwrap();
         scene.done(["logout", "--user", "anna"]);
         fs::copy(scene.at("session"), &session).unwrap();
-    };
-    revoke();
-    let mut command = scene.veil(["peer", "--json", "--user", "anna"]);
-    command.stderr(fs::File::create(scene.at("told")).unwrap());
-    Peer::of(command).wait_for("online");
-    assert!(fs::read_to_string(scene.at("told")).unwrap().contains("was ended or revoked"));
-    revoke();
-    scene.refused(["peer", "--stay-logged-out", "--user", "anna"], "ended from another device");
-    assert!(!session.exists());
+        scene.refused(command.split(' ').chain(["--user", "anna"]), "ended from another device");
+        assert!(!session.exists());
+    }
 }
