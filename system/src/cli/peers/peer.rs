@@ -140,8 +140,10 @@ fn parse_grant(text: &str) -> Result<ToWhom, String> {
 
 #[derive(Debug, Clone, Copy, Default, ValueEnum)]
 enum Whom {
-    /// Images from all users. Those from strangers may take up to 1 GiB.
+    /// Like contacts if anybody can register from other hosts, and otherwise like everybody.
     #[default]
+    Auto,
+    /// Images from all users. Those from strangers may take up to 1 GiB.
     Everybody,
     /// Images from users you have granted views to, whose images you have opened, or who share a group with you.
     Contacts,
@@ -156,6 +158,7 @@ impl PeerArgs {
                 users: self.accept_from.iter().cloned().collect(),
                 groups: self.accept_for_group.iter().cloned().collect(),
             },
+            Whom::Auto => Accept::Auto,
             Whom::Everybody => Accept::Everybody,
             Whom::Contacts => Accept::Contacts,
             Whom::Nobody => Accept::Nobody,

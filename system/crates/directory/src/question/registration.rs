@@ -7,7 +7,7 @@ use veil_types::UserName;
 use super::{Context, Question, QuestionError};
 use crate::{Directory, OpenInvitation, Permission, RegistrationPolicy, UserRequest};
 
-/// Asks for the registration policy.
+/// Asks for the registration policy. It is no secret: an attempt to register shows it too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registration;
 
@@ -18,7 +18,7 @@ impl UserRequest for Registration {
 
 impl Question for Registration {
     fn permission(&self) -> Permission<'_> {
-        Permission::Operator
+        Permission::Anybody
     }
 
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {

@@ -161,7 +161,7 @@ fn query_after(last: Option<&Query>, me: &UserName, image: ImageId) -> Option<(Q
         Some(Query::Blocked(_)) => {
             (question::Ticket { user, image }.into(), &[Owner, Grantee, Member, Admin])
         }
-        Some(Query::Ticket(_)) => (question::Registration.into(), OPERATORS),
+        Some(Query::Ticket(_)) => (question::Registration.into(), EVERYBODY),
         Some(Query::Registration(_)) => (question::Invitations { user }.into(), USERS),
         Some(Query::Invitations(_)) => (question::Keepers { user }.into(), USERS),
         // Users who are not keepers get no images.

@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use veil_directory::Notice;
+use veil_client::{Client, ClientError};
+use veil_directory::{Notice, Refusal, RegistrationMode};
+use veil_env::network::loopback::is_loopback;
 use veil_types::{GroupName, UserName};
 
 /// Whose images are fetched as soon as they are granted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Accept {
-    /// Those of all users, strangers included.
+    /// Those of contacts if anybody can register from other hosts, and otherwise those of all users.
     #[default]
+    Auto,
+    /// Those of all users, strangers included.
     Everybody,
     /// Those of contacts: users to whom the user has granted images, whose images they have opened, or with whom they
     /// share a group.
@@ -50,11 +54,30 @@ impl<'a> Granted<'a> {
 }
 
 impl Accept {
+    /// What this means in the cluster as it is now.
+    pub(crate) async fn resolved(&self, client: &Client) -> Result<Self, ClientError> {
+        if *self != Self::Auto {
+            return Ok(self.clone());
+        }
+        let members = client.operator().members().await?;
+        let mut addresses = members.iter().map(|role| &role.member.client).chain(client.nodes());
+        if addresses.all(|address| is_loopback(address)) {
+            return Ok(Self::Everybody);
+        }
+        match client.operator().registration().await {
+            Ok(policy) if policy.mode != RegistrationMode::Open => Ok(Self::Everybody),
+            Ok(_) => Ok(Self::Contacts),
+            // Nodes before 0.2.0 tell only operators.
+            Err(ClientError::Refused(refusal)) if refusal != Refusal::NoSession => Ok(Self::Contacts),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Whether an image is fetched.
     pub fn accepts(&self, granted: Granted<'_>) -> bool {
         match self {
             Self::Everybody => true,
-            Self::Contacts => granted.known,
+            Self::Auto | Self::Contacts => granted.known,
             Self::Only { users, groups } => {
                 users.contains(granted.owner) || granted.group.is_some_and(|group| groups.contains(group))
             }

@@ -122,7 +122,7 @@ impl Observer<'_> {
     }
 
     async fn follow_notices(&self, mut last: Option<u64>) -> Result<Infallible, ClientError> {
-        let Surveyor { me, policy, arrivals, .. } = self.surveyor;
+        let Surveyor { me, arrivals, .. } = self.surveyor;
         let mut dropped_before = 0;
         loop {
             self.leadership.lock().mark_unchanged();
@@ -145,7 +145,7 @@ impl Observer<'_> {
                     let granted = Granted::in_notice(&posted.notice, posted.known).map(|granted| {
                         arrivals.note(granted.owner, posted.known);
                         let title = titles.get(&image).cloned().unwrap_or_default();
-                        let role = Role::Viewer { is_accepted: policy.accept.accepts(granted) };
+                        let role = Role::Viewer { is_accepted: self.surveyor.accepts(granted) };
                         (Subject { image, title, owner: granted.owner.clone() }, role)
                     });
                     changed.push((image, granted));

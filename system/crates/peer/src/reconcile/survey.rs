@@ -46,6 +46,8 @@ pub struct Surveyor {
     pub listed: watch::Sender<Arc<Listed>>,
     /// The user's groups whose members are recorded already.
     groups: Mutex<BTreeSet<GroupName>>,
+    /// What the policy meant at the last survey.
+    accept: Mutex<Accept>,
 }
 
 pub fn entry(Listing { image, title, owner, .. }: Listing, role: Role) -> Entry {
@@ -56,6 +58,7 @@ impl Surveyor {
     pub fn new(me: LoggedIn, policy: Policy, library: LiveLibrary, arrivals: Arc<Arrivals>) -> Self {
         let deletions = Deletions::of(library.library()).into();
         Self {
+            accept: Mutex::new(policy.accept.clone()),
             me,
             policy,
             library,
@@ -66,8 +69,15 @@ impl Surveyor {
         }
     }
 
+    /// Whether an image that was granted is fetched.
+    pub fn accepts(&self, granted: Granted<'_>) -> bool {
+        self.accept.lock().accepts(granted)
+    }
+
     pub async fn survey(&self) -> Result<Survey, ClientError> {
         let LoggedIn { client, user, .. } = &self.me;
+        let accept = self.policy.accept.resolved(client).await?;
+        *self.accept.lock() = accept;
         self.note_members().await?;
         let strangers = images_of_strangers(client, user).await?;
         let mut for_groups = BTreeMap::new();
@@ -88,7 +98,7 @@ impl Surveyor {
                 own.push(entry(line, Role::Owner));
             } else if line.views_left != Some(0) {
                 let group = for_groups.get(&line.image).copied();
-                let is_accepted = self.policy.accept.accepts(Granted { owner: &line.owner, group, known });
+                let is_accepted = self.accepts(Granted { owner: &line.owner, group, known });
                 survey.wanted.push(entry(line, Role::Viewer { is_accepted }));
             }
         }
