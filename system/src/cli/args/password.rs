@@ -6,7 +6,7 @@ use anyhow::Context;
 use clap::Args;
 use veil_crypto::identity::Password;
 
-use super::file::read_secret;
+use super::{file::read_secret, target::Confirmed};
 
 /// The source of the password. It cannot be given on the command line, where other users could see it.
 #[derive(Debug, Args)]
@@ -24,7 +24,7 @@ impl PasswordArgs {
     }
 
     /// Returns the user's password.
-    pub(crate) fn read(&self) -> anyhow::Result<Password> {
+    pub(crate) fn read(&self, _: Confirmed) -> anyhow::Result<Password> {
         let text = match (&self.password_file, std::env::var_os("VEIL_PASSWORD")) {
             (Some(path), _) => read_secret(path)?,
             (None, Some(given)) => {
@@ -36,16 +36,16 @@ impl PasswordArgs {
     }
 
     /// Returns a new password. On the terminal, the user has to type it twice.
-    pub(crate) fn read_new(&self) -> anyhow::Result<Password> {
+    pub(crate) fn read_new(&self, cluster: Confirmed) -> anyhow::Result<Password> {
         if self.is_given() {
-            return new(self.read()?.into());
+            return new(self.read(cluster)?.into());
         }
         new_from_terminal()
     }
 }
 
 /// Reads a new password from a file, or from the terminal, where the user has to type it twice.
-pub(crate) fn new_password(file: Option<&Path>) -> anyhow::Result<Password> {
+pub(crate) fn new_password(file: Option<&Path>, _: Confirmed) -> anyhow::Result<Password> {
     match file {
         Some(path) => new(read_secret(path)?),
         None => new_from_terminal(),

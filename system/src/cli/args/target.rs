@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
-use veil_env::network::Tcp;
+use veil_env::network::{Tcp, loopback::is_loopback};
 use veil_peer::Route;
 use veil_user::{Device, JoinedCluster, OnProgress};
 
@@ -14,7 +14,29 @@ use crate::cli::{ClusterArgs, TrustArgs, complain, terminal::unreachable};
 /// The nodes of a cluster on this machine, as `veil cluster init` makes it.
 const ON_THIS_MACHINE: [&str; 3] = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
 
+/// Proof that a cluster is the one that the user means. No password is read without it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Confirmed(());
+
+impl Confirmed {
+    /// An invitation names the cluster's CA.
+    pub(crate) const BY_INVITATION: Self = Self(());
+}
+
 impl ClusterArgs {
+    /// Fails for a cluster on other hosts that is only trusted on first use. An impostor may have been the first to answer.
+    pub(crate) fn confirmed(&self) -> anyhow::Result<Confirmed> {
+        let (nodes, trust) = self.reach(self.joined()?.as_ref());
+        let is_verified = trust.describes_a_cluster() || trust.operator.is_some();
+        match nodes.iter().find(|address| !is_verified && !is_loopback(address)) {
+            None => Ok(Confirmed(())),
+            Some(address) => anyhow::bail!(
+                "no password is sent to {address}, because nothing confirms that it is your cluster: get the fingerprint \
+                 from its operator and give it with --fingerprint, or use --ca or `veil join` with an invitation"
+            ),
+        }
+    }
+
     /// The joined cluster that is meant, if options and variables do not describe one.
     fn joined(&self) -> anyhow::Result<Option<JoinedCluster>> {
         if self.nodes.is_some() || self.trust.describes_a_cluster() {

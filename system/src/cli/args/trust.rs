@@ -25,7 +25,7 @@ const LIMIT: u64 = 64 << 10;
 #[derive(Debug, Clone, Default, Args)]
 pub struct TrustArgs {
     /// The cluster's CA certificate, ca.pem. Without --ca, --fingerprint or --operator, a node is trusted on first
-    /// use and recorded in known_nodes.
+    /// use and recorded in known_nodes, but gets a password only on loopback.
     #[arg(long, env = "VEIL_CA", value_name = "FILE", conflicts_with_all = ["fingerprint", "plain"], help_heading = CONNECTION)]
     pub ca: Option<PathBuf>,
     /// The fingerprint of the CA certificate, as printed by `veil cluster init`.

@@ -47,7 +47,9 @@ pub(crate) async fn login(args: LoginArgs) -> anyhow::Result<()> {
     let LoginArgs { user, password, password_from, cluster } = args;
     let device = cluster.device()?;
     let by_password = password || password_from.is_given() || device.home.key(&user)?.is_none();
-    let file = log_in(&device, &user, by_password.then(|| password_from.read()).transpose()?).await?;
+    let file =
+        log_in(&device, &user, by_password.then(|| password_from.read(cluster.confirmed()?)).transpose()?)
+            .await?;
     cluster.done(
         format_args!("{user} is logged in; {}", kept_in(&file)),
         json!({ "user": user.as_str(), "session_file": in_json(&file) }),
@@ -295,9 +297,9 @@ pub(crate) async fn passwd(args: PasswdArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     let credential = match key {
         true => Credential::Key(me.home.own_key(&me.user)?),
-        false => Credential::Password(old.read()?),
+        false => Credential::Password(old.read(who.cluster.confirmed()?)?),
     };
-    let new = new_password(new_password_file.as_deref())?;
+    let new = new_password(new_password_file.as_deref(), who.cluster.confirmed()?)?;
     let (request, user) = (me.client.request_id(), me.user.clone());
     let ended = me
         .client
@@ -333,7 +335,7 @@ pub(crate) async fn rekey(args: RekeyArgs) -> anyhow::Result<()> {
     let RekeyArgs { password, password_from, who } = args;
     let me = who.logged_in().await?;
     let credential = match password {
-        true => Credential::Password(password_from.read()?),
+        true => Credential::Password(password_from.read(who.cluster.confirmed()?)?),
         false => Credential::Key(me.home.own_key(&me.user)?),
     };
     let Rekeyed { key, path: file, sessions_ended: ended } = me.rekey(&credential).await?;

@@ -93,7 +93,7 @@ pub(crate) async fn delete_account(args: DeleteAccountArgs) -> anyhow::Result<()
     anyhow::ensure!(name == me.user, "you are logged in as {}, not as {name}: nothing is deleted", me.user);
     let credential = match me.home.key(&name)? {
         Some(key) if !password.is_given() => Credential::Key(key),
-        _ => Credential::Password(password.read()?),
+        _ => Credential::Password(password.read(who.cluster.confirmed()?)?),
     };
     crate::cli::images::delete::warn_of_second_copies(&me, |_| true);
     let withdrawn = veil_peer::delete_account(&me, &credential).await?;

@@ -17,7 +17,7 @@ use veil_user::{Device, Invitation, Joined, JoinedCluster, PairingCode, PairingE
 use super::account::{log_in, reconcile_key};
 use crate::cli::{
     ClusterArgs, TrustArgs,
-    args::{duration, password::PasswordArgs, session::HomeArgs},
+    args::{duration, password::PasswordArgs, session::HomeArgs, target::Confirmed},
     complain,
     terminal::escape::{in_json, shown},
 };
@@ -199,7 +199,11 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
     let entering = async {
         let is_paired = joining.paired_user().is_some();
         if is_paired || (!login && !replace) {
-            let password = if no_password || is_paired { None } else { Some(password.read_new()?) };
+            let password = if no_password || is_paired {
+                None
+            } else {
+                Some(password.read_new(Confirmed::BY_INVITATION)?)
+            };
             let Joined { key, session } = joining.enter(&user, password).await?;
             let done = match &joining.pairing {
                 Some(code) if code.is_recovery() => "logged in with a new key",
@@ -212,7 +216,8 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
         Ok((
             "logged in",
             None,
-            log_in(device, &user, by_password.then(|| password.read()).transpose()?).await?,
+            log_in(device, &user, by_password.then(|| password.read(Confirmed::BY_INVITATION)).transpose()?)
+                .await?,
         ))
     };
     let (done, key, session) = entering.await.inspect_err(|_| {

@@ -128,8 +128,10 @@ async fn lock_out(args: LockOutArgs, who: &UserArgs) -> anyhow::Result<()> {
         None => devices.others().cloned().collect(),
     };
     if !me.has_key(&devices).await? {
-        let password =
-            args.password.read().context("your key is not on this device, so your password is needed")?;
+        let password = args
+            .password
+            .read(who.cluster.confirmed()?)
+            .context("your key is not on this device, so your password is needed")?;
         me.rekey(&Credential::Password(password)).await?;
         // No other device has that key.
         devices.account.devices.iter_mut().for_each(|device| device.record.paired_by = None);

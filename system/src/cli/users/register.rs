@@ -33,7 +33,7 @@ pub(crate) async fn run(args: RegisterArgs) -> anyhow::Result<()> {
     let RegisterArgs { user, no_password, password, cluster } = args;
     let password = match no_password {
         true => None,
-        false => Some(password.read_new()?),
+        false => Some(password.read_new(cluster.confirmed()?)?),
     };
     let device = cluster.device()?;
     let UserKey { pair, path: file, .. } = device.register(&user, password, None).await?;
