@@ -149,13 +149,13 @@ pub mod node {
 /// A user's peer.
 pub mod peer {
     pub use veil_peer::{
-        Accept, Audience, Batch, BatchError, Counts, Deliveries, Delivery, DownloadError, Downloaded,
-        Downloads, Event, Extras, FindError, GalleryImage, INDEX_FORMAT, Item, KeepError, Kept,
-        LEDGER_FORMAT, LIBRARY_FORMAT, Library, Locations, Named, NotStored, OnEvent, Outcome,
-        PARTIAL_FORMAT, PeerError, SendError, SendProgress, Settings, Stamp, Subject, ThumbnailError,
-        ThumbnailFor, Thumbnails, WatchRule, about_file, delete_account, delete_images, deliver, deliveries,
-        fetch_missing, fetch_thumbnails, file_of, find, gallery, grant_views, newest_to_view, offer, run,
-        set_damaged_aside, store_sealed,
+        Accept, Audience, Batch, BatchError, Counts, DeleteError, Deliveries, Delivery, DownloadError,
+        Downloaded, Downloads, Event, Extras, FindError, GalleryImage, INDEX_FORMAT, Item, KeepError, Kept,
+        LEDGER_FORMAT, LIBRARY_FORMAT, Library, Locations, Loss, Named, NotStored, OnEvent, Outcome,
+        PARTIAL_FORMAT, PeerError, Remnant, SendError, SendProgress, Settings, Stamp, Subject,
+        ThumbnailError, ThumbnailFor, Thumbnails, WatchRule, about_file, delete_account, delete_images,
+        deliver, deliveries, fetch_missing, fetch_thumbnails, file_of, find, gallery, grant_views,
+        newest_to_view, offer, run, set_damaged_aside, store_sealed,
     };
 
     #[doc(hidden)]

@@ -6,6 +6,7 @@ use axum::{
 };
 use veil_client::ClientError;
 use veil_env::{FileError, os_error::with_causes};
+use veil_peer::DeleteError;
 use veil_user::UserError;
 
 /// A problem that the user reads.
@@ -48,6 +49,15 @@ impl From<UserError> for Problem {
             UserError::Client(error) => error.into(),
             UserError::Seal(error) => Self::bad(with_causes(&error)),
             error => Self::broken(with_causes(&error)),
+        }
+    }
+}
+
+impl From<DeleteError> for Problem {
+    fn from(error: DeleteError) -> Self {
+        match error {
+            DeleteError::User(error) => error.into(),
+            error => Self::bad(crate::words::filled("gallery.not_deleted", &[("reason", &error)])),
         }
     }
 }

@@ -38,7 +38,7 @@ mod watched;
 
 pub use self::{
     batch::{Batch, BatchError, Counts, Outcome},
-    deleting::{delete_account, delete_images},
+    deleting::{DeleteError, Loss, Remnant, delete_account, delete_images, empty_trash, withdraw_image},
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
     find::{FindError, Named, file_of, find, newest_to_view},

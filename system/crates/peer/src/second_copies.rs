@@ -9,11 +9,14 @@ use std::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
-use veil_directory::Refusal;
+use veil_directory::{Refusal, extension::receipt::Receipt};
 use veil_types::{ImageId, UserName};
 use veil_user::{KeptCopy, LoggedIn, UserError, removed};
 
-use crate::{Library, about_file, library::trash::Trash, reconcile::deletions::Deletions};
+use crate::{
+    DeleteError, Library, Loss, about_file, deleting::allow, library::trash::Trash,
+    reconcile::deletions::Deletions,
+};
 
 /// How long an undeletion waits for the next file to be offered. A keeper looks for changes every few seconds.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -47,17 +50,23 @@ pub enum UndeleteError {
     User(#[from] UserError),
 }
 
-/// Undeletes images, and waits until each has a file here or at a peer that offers it.
-pub async fn undelete(me: &LoggedIn, copies: &[&KeptCopy]) -> Result<(), UndeleteError> {
+/// Undeletes images, and waits until the keepers among their holders offer the files. Returns how many are not in the library.
+pub async fn undelete(me: &LoggedIn, copies: &[&KeptCopy]) -> Result<usize, UndeleteError> {
     let (copies, with_former): (Vec<&KeptCopy>, _) = copies.iter().partition(|copy| copy.is_keeper);
     let library = Library::location(&me.home, &me.user)?;
     let (here, mut awaited) = (library.files().unwrap_or_default(), BTreeMap::new());
+    let (trash, mut missing) = (library.own_trash(), 0);
     for copy in copies {
         me.undelete(copy).await?;
+        let Receipt { image, ref title, .. } = copy.undelete.receipt;
+        if let Some(folder) = trash.get(&image) {
+            library.untrash_own(folder).map_err(UserError::from)?;
+        }
         // It may have been deleted on another device.
-        let image = copy.undelete.receipt.image;
-        if !here.contains_key(&image) || library.intact(me, image, "").await?.is_none() {
-            awaited.insert(image, &copy.keeper);
+        let may_be_here = here.contains_key(&image) || (trash.contains_key(&image) && library.exists());
+        if !may_be_here || library.intact(me, image, title).await?.is_none() {
+            missing += 1;
+            awaited.extend((copy.keeper != me.user).then_some((image, &copy.keeper)));
         }
     }
     let mut deadline = Instant::now() + PATIENCE;
@@ -74,7 +83,7 @@ pub async fn undelete(me: &LoggedIn, copies: &[&KeptCopy]) -> Result<(), Undelet
             deadline = Instant::now() + PATIENCE;
         }
     }
-    with_former.first().map_or(Ok(()), |copy| Err(UndeleteError::FormerKeeper(copy.keeper.clone())))
+    with_former.first().map_or(Ok(missing), |copy| Err(UndeleteError::FormerKeeper(copy.keeper.clone())))
 }
 
 /// What became of the copies of an owner's images.
@@ -91,7 +100,8 @@ pub struct Erased {
 }
 
 /// Erases all that this device holds of an owner's deleted images, whether or not its peer has learned of the deletion.
-pub async fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<Erased, UserError> {
+/// Unless this is forced, it fails if one of them could still be undeleted from here.
+pub async fn erase_deleted(me: &LoggedIn, owner: &UserName, is_forced: bool) -> Result<Erased, DeleteError> {
     let library = Library::of(&me.home, &me.user)?;
     let (recorded, trash) = (library.recorded(), Trash::of(&library).files);
     let owner_of = |path| about_file(path).map(|(_, owner)| owner);
@@ -119,6 +129,7 @@ pub async fn erase_deleted(me: &LoggedIn, owner: &UserName) -> Result<Erased, Us
             (BTreeSet::new(), trashed, BTreeSet::new())
         }
     };
+    allow([Loss::Kept(owner.clone(), deleted.len())], is_forced)?;
     erased.in_doubt = Vec::from_iter(&(&held - &deleted) - &listed);
     erased.listed = Vec::from_iter(listed);
     library.delete(&Vec::from_iter(deleted.iter().copied()))?;

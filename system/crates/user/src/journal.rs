@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `changes`, `changes.old` | a line of JSON for each change of access |
 //! | `receipts/ID` | the [`Receipt`] of an own image; empty once it is withdrawn |
+//! | `deleted/ID` | what [undeletes](crate::deleted) an image |
 //! | `checkpoint` | the latest [`Checkpoint`] of the directory that this device has seen |
 //! | `checkpoint.change` | the first one after its last change |
 //! | `state` | the restores that were dealt with |
@@ -57,7 +58,7 @@ pub(crate) enum Noted {
     Sealed(ImageId, Vec<Grantee>),
     /// A revocation that found nothing to revoke after a restore.
     Ineffective(Box<Change>),
-    /// The image that was just withdrawn had this title.
+    /// The image had this title when it was about to be withdrawn.
     LastTitle(ImageId, String),
     /// Other devices were locked out, so the list of devices no longer shows who else may have changed something.
     LockedOut,
@@ -202,9 +203,6 @@ impl Journal {
                 Noted::Extension(ExtensionCommand::Undelete(undelete)) => {
                     titles.remove(&undelete.receipt.image)
                 }
-                Noted::Base(change) if let Change::Withdraw(Withdraw { image, .. }) = *change => {
-                    titles.remove(&image)
-                }
                 Noted::LockedOut => {
                     titles.clear();
                     None
@@ -234,6 +232,10 @@ impl Journal {
                 ..State::default()
             }),
         }
+    }
+
+    pub(crate) fn deleted(&self) -> PathBuf {
+        self.folder.join("deleted")
     }
 
     fn receipt(&self, image: ImageId) -> PathBuf {
@@ -296,7 +298,7 @@ fn create_folder_of(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""))
 }
 
-fn write(path: &Path, value: &impl Serialize) -> Result<(), FileError> {
+pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), FileError> {
     let text = create_folder_of(path)
         .and_then(|()| Ok(serde_json::to_string(value)?))
         .map_err(FileError::at(path))?;

@@ -12,6 +12,7 @@ mod backup;
 mod catch_up;
 #[doc(hidden)]
 pub mod copies;
+mod deleted;
 mod deprecated;
 mod device;
 mod error;
@@ -57,6 +58,7 @@ pub use self::{
         overview, requested_album, split_note, split_title,
     },
     backup::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory},
+    deleted::RETENTION_MS,
     device::{
         answer_rules::AnswerRules,
         clusters::{ClustersError, JoinedCluster, JoinedClusters},

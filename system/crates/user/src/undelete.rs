@@ -1,29 +1,23 @@
-//! The user's images that the directory lacks, and that keepers still hold.
+//! The user's images that the directory lacks, and that keepers or this device still hold.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use veil_client::ClientError;
 use veil_directory::{
     PAGE_LIMIT,
-    extension::{album::MovePhotos, receipt::Receipts, recovery::Undelete},
+    extension::{album::MovePhotos, recovery::Undelete},
 };
 use veil_types::{ImageId, UserName};
 use veil_wire::client::{inventory::Recoverable, rendezvous::CopyState};
 
 use crate::{LoggedIn, UserError, lists::all, split_title};
 
-/// How long a deletion waits for the title of its image.
-const TITLE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A keeper's copy of an image that was deleted, or lost in a restore.
+/// A copy of an image that was deleted, or lost in a restore.
 #[derive(Debug, Clone)]
 pub struct KeptCopy {
     /// The command that brings it back. Its receipt has the id and the title.
     pub undelete: Undelete,
-    /// Who has it.
+    /// Who has it: a keeper, or the owner on this device.
     pub keeper: UserName,
     /// Whether that user is still a keeper. Otherwise the file cannot be fetched until they are added again.
     pub is_keeper: bool,
@@ -34,7 +28,7 @@ pub struct KeptCopy {
 }
 
 impl LoggedIn {
-    /// One copy of each such image, of those whose keepers are online.
+    /// One copy of each such image, of those that this device has deleted or whose keepers are online.
     #[doc(hidden)]
     pub async fn kept_copies(&self) -> Result<Vec<KeptCopy>, ClientError> {
         let mut holders = self.inventories().await?;
@@ -60,8 +54,15 @@ impl LoggedIn {
                 }
             }
         }
+        for copy in self.deleted_here().await? {
+            let image = copy.undelete.receipt.image;
+            // A keeper also has the file.
+            if !found.get(&image).is_some_and(|kept| kept.is_keeper) {
+                found.insert(image, copy);
+            }
+        }
         // Another device may have undeleted, moved and deleted it again.
-        if !found.is_empty() && self.devices().await?.others().next().is_none() {
+        if !found.is_empty() && self.is_only_device().await? {
             for (image, title) in self.journal().last_titles().unwrap_or_default() {
                 if let Some(copy) = found.get_mut(&image) {
                     (copy.undelete.receipt.title, copy.has_last_title) = (title, true);
@@ -71,13 +72,7 @@ impl LoggedIn {
         Ok(found.into_values().collect())
     }
 
-    /// A deletion must not wait for this, or fail for it.
-    pub(crate) async fn title_before_deletion(&self, image: ImageId) -> Option<String> {
-        let question = Receipts { owner: self.user.clone(), images: vec![image] };
-        Some(self.client.query(question).timeout(self.timeout.min(TITLE_TIMEOUT)).await.ok()?.pop()?.title)
-    }
-
-    /// Whether one of these images came back from a keeper, and so has lost the record of its revocations.
+    /// Whether one of these images was undeleted, and so has lost the record of its revocations.
     pub(crate) async fn has_recovered(&self, images: &[ImageId]) -> Result<bool, ClientError> {
         Ok(self.sharing(images).await?.iter().any(|one| one.details.revision >= Undelete::MIN_REVISION))
     }
@@ -92,6 +87,7 @@ impl LoggedIn {
         let receipt = undelete.receipt.clone();
         self.client.execute(undelete).timeout(self.timeout).await?;
         self.journal().store_receipt(&receipt)?;
+        self.forget_deleted(receipt.image)?;
         // A leader of 0.1.5 takes the title from the record.
         let (image, album) = (receipt.image, split_title(&receipt.title).0);
         let listed = self.client.image(self.user.clone(), image).timeout(self.timeout).await?;

@@ -87,6 +87,10 @@ pub(crate) async fn with_checkpoint<T>(
     let (done, acting) =
         ACTING.scope(Cell::default(), async { (command.await, ACTING.with(Cell::take)) }).await;
     let Some((me, before)) = acting else { return done };
+    // The user has logged out, or the account is being deleted.
+    if matches!(me.home.session(&me.user), Ok(None)) {
+        return done;
+    }
     let has_changed = me.journal().last_change() != before;
     if has_changed || (before.is_some() && done.is_ok()) {
         let limit = if has_changed { DELIVERY } else { CHECKPOINT };

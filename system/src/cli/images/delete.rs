@@ -5,31 +5,44 @@ use std::ffi::OsString;
 use clap::Args;
 use serde_json::{Value, json};
 use veil_env::moment;
-use veil_peer::{UndeleteError, delete_images};
-use veil_types::{ImageId, one_line, text::best_matches};
+use veil_peer::{UndeleteError, delete_images, empty_trash};
+use veil_types::{UserName, one_line, text::best_matches};
 use veil_user::{KeptCopy, LoggedIn, Revocation, split_title};
 
 use super::{album::photos, queue::or_queue};
 use crate::cli::{
     args::{image::exact_image_of, session::UserArgs},
     complain, say, say_json,
+    terminal::confirm::ConfirmArgs,
 };
 
 /// Delete images from your library, and withdraw those that are yours.
 ///
-/// This deletes their sealed files, previews and kept originals from the library of this device. Nobody can open an image
-/// of yours again. Files outside the library stay, and your keepers hold theirs for 30 days, for `veil undelete`.
+/// Nobody can open an image of yours again, unless you get it back with `veil undelete`. For that, this device and your
+/// keepers hold it in a trash for 30 days, here with its kept original. Files outside the library stay.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
     /// The images: their ids or titles, or the sealed files.
-    #[arg(required = true, value_name = "IMAGE")]
+    #[arg(required_unless_present = "empty_trash", value_name = "IMAGE")]
     images: Vec<OsString>,
+    /// Erase all your deleted images from this device now, to free their space.
+    #[arg(long, conflicts_with = "images")]
+    empty_trash: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     who: UserArgs,
 }
 
 pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
-    let DeleteArgs { images: named, who } = args;
+    let DeleteArgs { images: named, confirm, who, .. } = args;
+    if args.empty_trash {
+        let me = who.session().await?;
+        let erased = confirm.run(async |is_forced| empty_trash(&me, is_forced)).await?;
+        return who
+            .cluster
+            .done(format_args!("erased from this device: {}", photos(erased)), json!({ "erased": erased }));
+    }
     let (me, mut images) = (who.logged_in().await?, Vec::new());
     // If one name is wrong, nothing is deleted.
     for name in &named {
@@ -37,26 +50,20 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     }
     images.sort();
     images.dedup();
-    warn_of_second_copies(&me, |image| images.binary_search(&image).is_ok());
-    let withdrawn =
-        or_queue(delete_images(&me, &images).await, &me, &who.cluster, Revocation::Withdraw(images.clone()))?;
+    let deleted = confirm.run(async |is_forced| delete_images(&me, &images, is_forced).await).await;
+    let withdrawn = or_queue(deleted, &me, &who.cluster, Revocation::Withdraw(images.clone()))?;
+    let undo = if withdrawn > 0 && !me.undeletable().is_empty() {
+        "; `veil undelete` undoes that for 30 days"
+    } else {
+        ""
+    };
     if withdrawn > 0 {
         tell_what_stays(&me).await;
     }
     who.cluster.done(
-        format_args!("no longer in your library: {}; withdrawn: {withdrawn}", photos(images.len())),
+        format_args!("no longer in your library: {}; withdrawn: {withdrawn}{undo}", photos(images.len())),
         json!({ "images": images, "withdrawn": withdrawn }),
     )
-}
-
-/// Warns a keeper who is about to delete these images.
-pub(crate) fn warn_of_second_copies(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) {
-    for (owner, count) in veil_peer::kept_for_others(me, is_chosen) {
-        complain(format_args!(
-            "warning: this destroys the copies that you keep of {} of {owner}, who may have no others",
-            photos(count)
-        ));
-    }
 }
 
 /// Says what a deletion leaves with the user's keepers, if there are any.
@@ -70,11 +77,11 @@ pub(super) async fn tell_what_stays(me: &LoggedIn) {
     }
 }
 
-/// Get deleted images back from your keepers, or list them.
+/// Get deleted images back, or list them.
 ///
-/// A keeper holds a deleted image for 30 days, unless it needs the room. Their peer has to be online. The image comes back
-/// without viewers, in its last album or in none. The command waits until a peer offers the file, which your peer or
-/// `veil restore` then fetches.
+/// The device on which you deleted an image holds it for 30 days. So does a keeper, unless it needs the room; their peer has
+/// to be online. The image comes back without viewers, in its last album or in none. If only a keeper has the file, the
+/// command waits until their peer offers it, and your peer or `veil restore` fetches it.
 #[derive(Debug, Args)]
 pub(crate) struct UndeleteArgs {
     /// The ids or titles of the images, or the names of albums. Without any, the images are listed.
@@ -87,13 +94,14 @@ pub(crate) struct UndeleteArgs {
     who: UserArgs,
 }
 
-const NOT_KEPT: &str = "A keeper's peer must be online, and needs a few seconds to learn of a deletion";
+const NOT_KEPT: &str =
+    "For those that were deleted on another device, a keeper's peer must be online, and needs a few seconds";
 
 pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     let kept = me.kept_copies().await?;
     if named.is_empty() && !all {
-        return list(&kept, who.cluster.json);
+        return list(&kept, &me.user, who.cluster.json);
     }
     let mut chosen = Vec::from_iter(kept.iter().filter(|_| all));
     for name in &named {
@@ -115,13 +123,15 @@ pub(crate) async fn undelete(UndeleteArgs { images: named, all, who }: UndeleteA
             photos(count)
         ));
     }
-    result?;
+    let rest = match result? {
+        0 => String::new(),
+        missing => format!(
+            "; not in your library: {missing}. Your peer or `veil restore` fetches the files from those who have them"
+        ),
+    };
     let images = Vec::from_iter(chosen.iter().map(|copy| copy.undelete.receipt.image));
     who.cluster.done(
-        format_args!(
-            "{} undeleted, without viewers; your peer or `veil restore` fetches the files",
-            photos(images.len())
-        ),
+        format_args!("{} undeleted, without viewers{rest}", photos(images.len())),
         json!({ "images": images }),
     )
 }
@@ -140,7 +150,7 @@ fn meant<'a>(name: &str, kept: &'a [KeptCopy]) -> anyhow::Result<Vec<&'a KeptCop
     })
 }
 
-fn list(kept: &[KeptCopy], is_json: bool) -> anyhow::Result<()> {
+fn list(kept: &[KeptCopy], user: &UserName, is_json: bool) -> anyhow::Result<()> {
     if is_json {
         return Ok(say_json(&Value::from_iter(kept.iter().map(|KeptCopy { undelete, keeper, until_ms, .. }| {
             json!({ "image": undelete.receipt.image, "title": undelete.receipt.title, "keeper": keeper, "until_ms": until_ms })
@@ -151,8 +161,9 @@ fn list(kept: &[KeptCopy], is_json: bool) -> anyhow::Result<()> {
     }
     for KeptCopy { undelete, keeper, until_ms, .. } in kept {
         let until = until_ms.map(|until_ms| format!(" until {}", moment(until_ms))).unwrap_or_default();
+        let place = if keeper == user { "on this device".to_owned() } else { format!("with {keeper}") };
         say(format_args!(
-            "{}  with {keeper}{until}  {}",
+            "{}  {place}{until}  {}",
             undelete.receipt.image,
             one_line(&undelete.receipt.title)
         ))?;

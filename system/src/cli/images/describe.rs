@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use veil_client::ClientError;
 use veil_directory::{Describe, Grant, ImageDetails, Refusal};
 use veil_env::{moment, os_error::with_causes};
-use veil_peer::Library;
+use veil_peer::{DeleteError, Library, withdraw_image};
 use veil_types::count_of;
 use veil_user::{Focus, Revocation, UserError, split_title};
 
@@ -19,7 +19,7 @@ use crate::cli::{
     complain,
     images::queue::or_queue,
     say, say_json,
-    terminal::escape::one_line,
+    terminal::{confirm::ConfirmArgs, escape::one_line},
 };
 
 /// Show an image's details, or set its title and description.
@@ -110,25 +110,30 @@ fn text(known: &ImageDetails) -> String {
 ///
 /// The cluster deletes the key, so nobody can open a sealed file of this image again, including you. Users
 /// who had views left, or have asked for some, are notified. To take back the views of one user only, use
-/// `veil revoke`. If you have a keeper, `veil undelete` gets the image back for 30 days.
+/// `veil revoke`. `veil undelete` gets the image back for 30 days.
 #[derive(Debug, Args)]
 pub(crate) struct WithdrawArgs {
     /// The image: its id or title, or the sealed file.
     image: OsString,
     #[command(flatten)]
+    confirm: ConfirmArgs,
+    #[command(flatten)]
     who: UserArgs,
 }
 
 pub(crate) async fn withdraw(args: WithdrawArgs) -> anyhow::Result<()> {
-    let WithdrawArgs { image, who } = args;
+    let WithdrawArgs { image, confirm, who } = args;
     let me = who.logged_in().await?;
     let image = exact_image_of(&me, &image).await?;
-    let withdrawn = me.withdraw(image).await;
+    let withdrawn = confirm.run(async |is_forced| withdraw_image(&me, image, is_forced).await).await;
     // An earlier attempt may already have withdrawn it.
-    let is_gone = match &withdrawn {
-        Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => true,
-        withdrawn => withdrawn.is_ok(),
+    let is_unknown = |error: &anyhow::Error| {
+        matches!(
+            error.downcast_ref(),
+            Some(DeleteError::User(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))))
+        )
     };
+    let is_gone = withdrawn.as_ref().err().is_none_or(is_unknown);
     if is_gone && let Err(error) = Library::location(&me.home, &me.user)?.forget_thumbnail(image) {
         complain(format_args!("the thumbnail is still there: {}", with_causes(&error)));
     }

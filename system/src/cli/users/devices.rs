@@ -9,6 +9,7 @@ use veil_user::PAIRING_LIFETIME;
 use crate::cli::{
     args::{password::PasswordArgs, session::UserArgs},
     complain,
+    terminal::confirm::ConfirmArgs,
 };
 
 /// Print a code that adds another device to your account.
@@ -76,11 +77,14 @@ pub(crate) async fn recovery_code(
 /// Delete your account, with all your images. This cannot be undone.
 ///
 /// Your images are withdrawn, you leave your groups, and no device can log in again. Your key and your sealed files are
-/// deleted from this device; kept originals stay. Your name stays taken, so that nobody can pose as you.
+/// deleted from this device; kept originals stay, and the command names all that remains. Your peer here ends. If the drive
+/// of your library is missing, or you keep copies for others, you are asked first. Your name stays taken, so that nobody can pose as you.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteAccountArgs {
     /// Your name, to confirm.
     name: UserName,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     password: PasswordArgs,
     #[command(flatten)]
@@ -88,17 +92,19 @@ pub(crate) struct DeleteAccountArgs {
 }
 
 pub(crate) async fn delete_account(args: DeleteAccountArgs) -> anyhow::Result<()> {
-    let DeleteAccountArgs { name, password, who } = args;
+    let DeleteAccountArgs { name, confirm, password, who } = args;
     let me = who.session().await?;
     anyhow::ensure!(name == me.user, "you are logged in as {}, not as {name}: nothing is deleted", me.user);
     let credential = match me.home.key(&name)? {
         Some(key) if !password.is_given() => Credential::Key(key),
         _ => Credential::Password(password.read(who.cluster.confirmed()?)?),
     };
-    crate::cli::images::delete::warn_of_second_copies(&me, |_| true);
-    let withdrawn = veil_peer::delete_account(&me, &credential).await?;
+    let (withdrawn, remnants) =
+        confirm.run(async |is_forced| veil_peer::delete_account(&me, &credential, is_forced).await).await?;
+    let remnants = Vec::from_iter(remnants.iter().map(ToString::to_string));
+    let lines = String::from_iter(remnants.iter().map(|what| format!("\nthis remains: {what}")));
     who.cluster.done(
-        format_args!("the account of {name} is deleted; images withdrawn: {withdrawn}"),
-        json!({ "user": name.as_str(), "withdrawn": withdrawn }),
+        format_args!("the account of {name} is deleted; images withdrawn: {withdrawn}{lines}"),
+        json!({ "user": name.as_str(), "withdrawn": withdrawn, "remains": remnants }),
     )
 }

@@ -12,6 +12,7 @@ use crate::cli::{
     complain,
     images::queue::or_queue,
     say, say_json,
+    terminal::confirm::ConfirmArgs,
 };
 
 /// Choose users whose peers serve your images while you are offline.
@@ -39,6 +40,8 @@ enum KeepersCommand {
         /// The user whose images you keep.
         owner: UserName,
         #[command(flatten)]
+        confirm: ConfirmArgs,
+        #[command(flatten)]
         who: UserArgs,
     },
 }
@@ -64,7 +67,7 @@ pub(crate) async fn run(args: KeepersArgs) -> anyhow::Result<()> {
             return print(&who, &who.logged_in().await?.keepers().await?);
         }
         KeepersCommand::Status(ListArgs { who }) => return status(&who).await,
-        KeepersCommand::Erase { owner, who } => return erase(&owner, &who).await,
+        KeepersCommand::Erase { owner, confirm, who } => return erase(&owner, confirm, &who).await,
         KeepersCommand::Add(one) => (one, true),
         KeepersCommand::Remove(one) => (one, false),
     };
@@ -73,9 +76,10 @@ pub(crate) async fn run(args: KeepersArgs) -> anyhow::Result<()> {
     print(&who, &or_queue(me.set_keeper(&keeper, keeps).await, &me, &who.cluster, later)?)
 }
 
-async fn erase(owner: &UserName, who: &UserArgs) -> anyhow::Result<()> {
+async fn erase(owner: &UserName, confirm: ConfirmArgs, who: &UserArgs) -> anyhow::Result<()> {
+    let me = who.session().await?;
     let Erased { count, listed, in_doubt, unanswered } =
-        veil_peer::erase_deleted(&who.session().await?, owner).await?;
+        confirm.run(async |is_forced| veil_peer::erase_deleted(&me, owner, is_forced).await).await?;
     if let Some(error) = unanswered {
         complain(format_args!(
             "warning: only the trash was emptied, because the cluster has not said which images are deleted ({}). Other images of \

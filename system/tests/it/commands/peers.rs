@@ -3,6 +3,7 @@
 mod access;
 mod albums;
 mod asking;
+mod deleting;
 mod devices;
 mod distance;
 mod figures;

@@ -38,7 +38,7 @@ impl RecoveryRecord {
     }
 }
 
-/// Asks for the recovery records of an owner's images. Only keepers get any.
+/// Asks for the recovery records of an owner's images. Only keepers and the owner get any.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryRecords {
     /// The user who asks.
@@ -62,7 +62,7 @@ impl Question for RecoveryRecords {
 
     fn answer(self, directory: &Directory, context: &Context) -> Result<Self::Reply, QuestionError> {
         let Self { keeper, owner, images } = self;
-        if !directory.keeps(&keeper, &owner) {
+        if keeper != owner && !directory.keeps(&keeper, &owner) {
             return Ok(Vec::new());
         }
         let registered_ms = directory.known_user(&owner)?.registered_ms;

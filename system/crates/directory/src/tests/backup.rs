@@ -103,7 +103,7 @@ fn ask<Q: question::Question>(fixture: &Fixture, secret: u8, now_ms: u64, questi
 }
 
 #[test]
-fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its_owner() {
+fn only_keepers_and_the_owner_get_a_recovery_record_and_it_brings_back_a_private_image() {
     let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
     let image = fixture.image("anna", &[("ben", 2)]);
     fixture.titles("anna", image, "lake").unwrap();
@@ -116,7 +116,7 @@ fn only_keepers_get_a_recovery_record_and_it_brings_back_a_private_image_for_its
             RecoveryRecords { keeper: name(keeper), owner: name("anna"), images: vec![image] },
         )
     };
-    assert_eq!(records("ben"), []);
+    assert_eq!((records("ben").len(), records("anna").len()), (0, 1));
     let (_, record) = records("carl").remove(0);
     let stored = codec::encode(&record).unwrap();
     assert!(!stored.windows(4).any(|part| part == b"lake"));

@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use veil_client::Credential;
 use veil_directory::extension::device::ListedDevice;
 use veil_env::executor;
+use veil_peer::{DeleteError, Remnant};
 use veil_types::one_line;
 use veil_user::{DeviceList, LockOutPlan, LoggedIn, Revocation, short_id};
 
@@ -183,12 +184,20 @@ pub async fn delete(
         let _running = app.news.last_work().await;
         let deleting = app.work(async |me| {
             let key = Credential::Key(me.home.own_key(&me.user)?);
-            Ok(veil_peer::delete_account(&me, &key).await?)
+            // The page has named the copies of others, and the user has confirmed.
+            Ok(match veil_peer::delete_account(&me, &key, false).await {
+                Err(DeleteError::LastCopies(_)) => veil_peer::delete_account(&me, &key, true).await?,
+                deleted => deleted?,
+            })
         });
         // The browser may be gone.
         let _ = answer.send(deleting.await);
         closed.wait().await;
     });
     let deleted = deleted.await.map_err(Problem::broken)?;
-    Ok(Closed::after(deleted.map(|_| Json(json!({ "said": text("account.deleted"), "ended": true })))))
+    let said = |remnants: Vec<Remnant>| {
+        let remaining = remnants.iter().map(|what| filled("account.remains", &[("what", what)]));
+        Vec::from_iter([text("account.deleted").to_owned()].into_iter().chain(remaining)).join(" ")
+    };
+    Ok(Closed::after(deleted.map(|(_, remnants)| Json(json!({ "said": said(remnants), "ended": true })))))
 }

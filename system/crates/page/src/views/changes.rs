@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use veil_directory::AskForViews;
 use veil_env::system_clock;
-use veil_peer::{Library, delete_images};
+use veil_peer::{DeleteError, Library, Loss, delete_images, withdraw_image};
 use veil_types::ImageId;
 use veil_user::{Album, AlbumName, Focus, QueuedChange, Remaining, Revocation, UserOrGroup};
 
@@ -117,7 +117,15 @@ pub async fn move_to_album(State(app): State<Arc<App>>, Json(form): Json<Selecte
 pub async fn delete(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> Answer {
     form.images.iter().for_each(|image| app.pictures.forget(*image));
     app.change_or_queue(Some(Revocation::Withdraw(form.images.clone())), async move |me| {
-        let withdrawn = delete_images(&me, &form.images).await?;
+        let withdrawn = match delete_images(&me, &form.images, false).await {
+            // The user has confirmed these in the dialog.
+            Err(DeleteError::LastCopies(losses))
+                if losses.iter().all(|loss| matches!(loss, Loss::Kept(..))) =>
+            {
+                delete_images(&me, &form.images, true).await?
+            }
+            deleted => deleted?,
+        };
         let key = if withdrawn > 0 { "gallery.deleted" } else { "for_me.deleted" };
         Ok(filled(key, &[("photos", &photos(form.images.len()))]))
     })
@@ -132,7 +140,7 @@ pub struct Withdrawn {
 
 pub async fn withdraw(State(app): State<Arc<App>>, Json(Withdrawn { image }): Json<Withdrawn>) -> Answer {
     app.change_or_queue(Some(Revocation::Withdraw(vec![image])), async move |me| {
-        me.withdraw(image).await?;
+        withdraw_image(&me, image, false).await?;
         Library::of(&me.home, &me.user)?.forget_thumbnail(image)?;
         Ok(text("image.withdrawn").to_owned())
     })

@@ -1,4 +1,4 @@
-//! The user's deleted photos that keepers still hold.
+//! The user's deleted photos that keepers or this device still hold.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,7 +33,8 @@ pub async fn link(app: &App, me: &LoggedIn) -> Markup {
     } else {
         me.client.inventories().timeout(me.timeout).await.unwrap_or_default()
     };
-    html! { @if holders.iter().any(|one| one.has_recoverable) { p { a.button href="deleted" { (text("deleted.heading")) } } } }
+    let has_any = holders.iter().any(|one| one.has_recoverable) || !me.undeletable().is_empty();
+    html! { @if has_any { p { a.button href="deleted" { (text("deleted.heading")) } } } }
 }
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
@@ -49,6 +50,7 @@ async fn view(me: LoggedIn) -> Result<Markup, Problem> {
         div.panel {
             h2 { (text("deleted.heading")) }
             p { (text("deleted.about")) }
+            p { (text("deleted.empty")) " " code { "veil delete --empty-trash" } }
             p { (text("deleted.erase")) " " code { "veil keepers erase " (me.user) } }
             @if kept.is_empty() { p { (text("deleted.none")) } }
         }
@@ -56,20 +58,25 @@ async fn view(me: LoggedIn) -> Result<Markup, Problem> {
             @let name = one_line(album.unwrap_or(text("deleted.no_album"))).to_string();
             div.panel {
                 h2 { (name) }
-                ul.rows { @for copy in copies.iter().take(ROWS) { (row(copy)) } }
+                ul.rows { @for copy in copies.iter().take(ROWS) { (row(copy, &me.user)) } }
                 @if copies.len() > 1 { (button(&copies, &filled("deleted.restore_all", &[("photos", &photos(copies.len()))]), &name)) }
             }
         }
     })
 }
 
-fn row(copy: &KeptCopy) -> Markup {
+fn row(copy: &KeptCopy, user: &UserName) -> Markup {
+    let place = match copy.is_keeper {
+        _ if copy.keeper == *user => "deleted.here",
+        true => "deleted.with",
+        false => "deleted.with_former",
+    };
     let name = Some(split_title(&copy.undelete.receipt.title).1).filter(|name| !name.is_empty());
     let name = one_line(name.unwrap_or(text("deleted.no_name"))).to_string();
     html! {
         li {
             span { b { (name) } small {
-                (filled(if copy.is_keeper { "deleted.with" } else { "deleted.with_former" }, &[("whom", &copy.keeper)]))
+                (filled(place, &[("whom", &copy.keeper)]))
                 @if let Some(until_ms) = copy.until_ms { " " (text("deleted.until")) " " (time(until_ms)) }
             } }
             (button(&[copy], text("deleted.restore"), &name))
@@ -103,12 +110,16 @@ pub async fn undelete(
             return Err(Problem::bad(text("deleted.none")));
         }
         let said = |key, whom: &UserName| Problem::bad(filled(key, &[("whom", whom)]));
-        veil_peer::undelete(&me, &Vec::from_iter(&kept)).await.map_err(|error| match error {
-            UndeleteError::FormerKeeper(keeper) => said("deleted.with_former", &keeper),
-            UndeleteError::Unconfirmed { keeper, .. } => said("deleted.unconfirmed", &keeper),
-            UndeleteError::User(error) => error.into(),
-        })?;
-        Ok(filled("deleted.restored", &[("photos", &photos(kept.len()))]))
+        let missing =
+            veil_peer::undelete(&me, &Vec::from_iter(&kept)).await.map_err(|error| match error {
+                UndeleteError::FormerKeeper(keeper) => said("deleted.with_former", &keeper),
+                UndeleteError::Unconfirmed { keeper, .. } => said("deleted.unconfirmed", &keeper),
+                UndeleteError::User(error) => error.into(),
+            })?;
+        Ok(filled(
+            if missing > 0 { "deleted.restored_elsewhere" } else { "deleted.restored" },
+            &[("photos", &photos(kept.len()))],
+        ))
     })
     .await
 }

@@ -93,10 +93,15 @@ impl Library {
     /// If a file cannot be deleted.
     pub fn delete_all(&self) -> Result<(), UserError> {
         // A picture that is named by its hash only looks like a sealed file.
-        for (_, path) in self.all_files()?.into_iter().filter(|(_, path)| about_file(path).is_some()) {
+        for (_, path) in self
+            .all_files()?
+            .into_iter()
+            .filter(|(_, path)| about_file(path).is_some())
+            .chain(self.damaged_files())
+        {
             removed(&path, |path| fs::remove_file(path))?;
         }
-        if self.exists() {
+        if self.folder.is_dir() {
             for image in self.partial_images()?.into_keys() {
                 self.discard_begun(image)?;
             }

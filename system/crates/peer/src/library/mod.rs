@@ -9,6 +9,7 @@ mod fetched_thumbnails;
 pub(super) mod files;
 mod index;
 mod originals;
+mod own_trash;
 mod records;
 mod scan;
 pub(super) mod store;

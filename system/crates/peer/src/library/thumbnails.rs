@@ -43,7 +43,7 @@ impl Library {
         self.thumbnail_file(image).with_extension("signature")
     }
 
-    fn preview_file(&self, image: ImageId) -> PathBuf {
+    pub(super) fn preview_file(&self, image: ImageId) -> PathBuf {
         self.hidden().join(PREVIEWS).join(format!("{image}.jpg"))
     }
 

@@ -11,13 +11,11 @@ use std::{
 
 use veil_env::{FileError, files::folder_of};
 use veil_types::{ImageId, UserName};
-use veil_user::removed;
+use veil_user::{RETENTION_MS, removed};
 
 use super::{Item, Library, Stamp};
 use crate::reserve::Room;
 
-/// How long a deleted image is kept, milliseconds.
-const RETENTION_MS: u64 = 30 * 24 * 3_600_000;
 const FOLDER: &str = "deleted";
 
 /// A file in the trash.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -87,6 +88,8 @@ impl Surveyor {
                 for_groups.extend(images.into_iter().map(|image| (image, group)));
             }
         }
+        // Before the list, which could otherwise still have an image that is being deleted.
+        let own_trash = self.own_trash().await;
         let mut survey = Survey::default();
         let mut own = Vec::new();
         for line in client.whole_list(user.clone()).await? {
@@ -100,6 +103,12 @@ impl Surveyor {
                 let group = for_groups.get(&line.image).copied();
                 let is_accepted = self.accepts(Granted { owner: &line.owner, group, known });
                 survey.wanted.push(entry(line, Role::Viewer { is_accepted }));
+            }
+        }
+        // Another device has undeleted them.
+        for folder in own.iter().filter_map(|(subject, _)| own_trash.get(&subject.image)) {
+            if let Err(error) = self.library.library().untrash_own(folder) {
+                veil_env::warn!("an undeleted image stays in the trash: {}", with_causes(&error));
             }
         }
         let mut listed =
@@ -140,6 +149,17 @@ impl Surveyor {
         }
         self.listed.send_replace(Arc::new(listed));
         Ok(survey)
+    }
+
+    /// Erases the user's deleted images whose time is over, and returns the others. Returns none while a restored cluster may
+    /// list them only because their deletion is yet to be repeated.
+    async fn own_trash(&self) -> BTreeMap<ImageId, PathBuf> {
+        let (me, library) = (self.me.clone(), self.library.library().clone());
+        let read = off_thread(move || {
+            me.undeletable();
+            Some(library.own_trash()).filter(|_| !me.journal().is_check_due())
+        });
+        read.await.ok().flatten().unwrap_or_default()
     }
 
     /// The users whose images this peer would keep at this moment.

@@ -16,7 +16,7 @@ use super::log_out::ABANDONED;
 use crate::{LoggedIn, UserError, keepers::KEEP_FOR, queue::AT_A_TIME};
 
 /// The extensions of a user's files in the folder `users`.
-const FILES: [&str; 10] = [
+const FILES: [&str; 12] = [
     "device",
     ABANDONED,
     KEEP_FOR,
@@ -24,18 +24,21 @@ const FILES: [&str; 10] = [
     "refused",
     "renewals",
     "library",
+    "page",
+    "peer",
     "key.next",
     "key",
     "session",
 ];
 
 impl LoggedIn {
-    /// [Withdraws](Self::withdraw) images. Those that are withdrawn already count as done.
+    /// [Withdraws](Self::withdraw) images, but does not [prepare](Self::prepare_undelete) their undeletion. Those that are
+    /// withdrawn already count as done.
     ///
     /// # Errors
     /// If the cluster refuses or does not answer.
     pub async fn withdraw_all(&self, images: &[ImageId]) -> Result<(), UserError> {
-        let each = stream::iter(images).map(async |image| match self.withdraw(*image).await {
+        let each = stream::iter(images).map(async |image| match self.withdraw_unprepared(*image).await {
             Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => Ok(()),
             withdrawn => withdrawn,
         });
@@ -50,21 +53,13 @@ impl LoggedIn {
         images.iter().try_for_each(|image| self.forget_content_key(*image))
     }
 
-    /// Withdraws all images of the user, removes the user's other records, and replaces key and password by ones that
-    /// nobody keeps. Then calls `delete_library`, and deletes the user's files from the home folder. Returns the number of
-    /// images. If it is interrupted, it can be repeated.
+    /// Withdraws all images of the user, removes the user's other records, and replaces the password by one that nobody
+    /// keeps. The key has to be [new](Self::rekey). Returns the number of images. It can be repeated.
     ///
     /// # Errors
-    /// If the credential is wrong, in which case nothing is changed; if the cluster does not answer, or a file cannot be
-    /// deleted.
-    pub async fn close_account(
-        &self,
-        credential: &Credential,
-        delete_library: impl FnOnce() -> Result<(), UserError>,
-    ) -> Result<usize, UserError> {
+    /// If the cluster refuses or does not answer.
+    pub async fn close_account(&self) -> Result<usize, UserError> {
         let Self { client, user, timeout, .. } = self;
-        // First, because it ends the sessions of other devices, which might go on sealing.
-        self.rekey(credential).await?;
         let key = Credential::Key(self.home.own_key(user)?);
         let unknown = Password::try_from(client.draw_token().to_text()).expect("a token has 64 characters");
         client.set_password(user.clone(), unknown, &key).timeout(*timeout).await?;
@@ -73,19 +68,23 @@ impl LoggedIn {
         self.withdraw_all(&images).await?;
         self.remove_records().await?;
         self.stop_keeping().await?;
-        delete_library()?;
-        for folder in ["content-keys", "sealed", "queue", "journal"] {
-            removed(&self.home.folder().join(folder).join(user.as_str()), remove_busy_folder)?;
-        }
-        let users = self.home.folder().join("users");
-        let is_last = self.home.last_user()?.as_ref() == Some(user);
-        let files = FILES.iter().map(|ending| format!("{user}.{ending}"));
-        for name in files.chain(is_last.then(|| "last".to_owned())) {
-            removed(&users.join(name), |path| fs::remove_file(path))?;
-        }
-        // Last, because a running peer ends with its session.
-        client.end_sessions(EndSessions { user: user.clone(), keep: None }).timeout(*timeout).await?;
         Ok(images.len())
+    }
+
+    /// Ends all sessions of a closed account, and deletes its files from the home folder. Returns those that cannot be deleted.
+    ///
+    /// # Errors
+    /// If the cluster does not answer, in which case nothing is deleted.
+    pub async fn forget_account(&self) -> Result<Vec<FileError>, UserError> {
+        let Self { client, user, home, timeout, .. } = self;
+        let is_last = home.last_user()?.as_ref() == Some(user);
+        client.end_sessions(EndSessions { user: user.clone(), keep: None }).timeout(*timeout).await?;
+        let folders = ["content-keys", "sealed", "queue", "journal"]
+            .map(|folder| removed(&home.folder().join(folder).join(user.as_str()), remove_busy_folder));
+        let files = FILES.iter().map(|ending| home.file(user, ending));
+        let files = files.chain(is_last.then(|| home.users().join("last")));
+        let files = files.map(|path| removed(&path, |path| fs::remove_file(path)));
+        Ok(folders.into_iter().chain(files).filter_map(Result::err).collect())
     }
 
     /// Tells the owners that the copies here are gone. To them, the user would only seem to be offline.
@@ -134,7 +133,7 @@ pub fn removed(path: &Path, remove: impl FnOnce(&Path) -> std::io::Result<()>) -
     }
 }
 
-/// Removes a folder with all that is in it, even if a running peer adds a file meanwhile.
+/// Removes a folder with all that is in it, even if another program adds a file meanwhile.
 ///
 /// # Errors
 /// Those of [`fs::remove_dir_all`]. That the folder is not empty, only after many attempts.

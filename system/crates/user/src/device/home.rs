@@ -163,11 +163,8 @@ impl Home {
         Ok(())
     }
 
-    pub(crate) fn write_session(
-        &self,
-        user: &UserName,
-        session: &StoredSession,
-    ) -> Result<PathBuf, UserError> {
+    /// Stores a session, and leaves the user who logged in last as it is.
+    pub fn write_session(&self, user: &UserName, session: &StoredSession) -> Result<PathBuf, UserError> {
         self.make_users()?;
         let path = self.file(user, "session");
         secret::replace(

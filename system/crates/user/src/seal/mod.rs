@@ -21,7 +21,6 @@ use veil_wire::client::NewImage;
 use crate::{
     LoggedIn, Photo, Progress, UserError,
     device::pending::{Answered, Intent, Pending, forget_image},
-    journal::Noted,
     seal::device_sealer::DeviceSealer,
 };
 
@@ -79,23 +78,25 @@ impl LoggedIn {
         Ok(SealRequest { me: self, image, media, original, pending })
     }
 
-    /// Withdraws an image. Nobody can open it again.
+    /// Withdraws an image. Nobody can open it again, unless it is [undeleted](Self::prepare_undelete).
     ///
     /// # Errors
     /// If the cluster refuses or does not answer.
     pub async fn withdraw(&self, image: ImageId) -> Result<(), UserError> {
+        self.prepare_undelete(&[image]).await?;
+        self.withdraw_unprepared(image).await
+    }
+
+    pub(crate) async fn withdraw_unprepared(&self, image: ImageId) -> Result<(), UserError> {
         // If the same picture is sealed again, it becomes a new image.
         forget_image(&self.home.pending(), image);
-        let title = self.title_before_deletion(image).await;
         let withdraw = Withdraw { owner: self.user.clone(), image };
         let withdrawn = self.client.withdraw(withdraw).timeout(self.timeout).await;
         // If the answer to an earlier attempt was lost, the image no longer exists.
         if matches!(withdrawn, Ok(()) | Err(ClientError::Refused(Refusal::UnknownImage { .. }))) {
             self.forget_content_key(image)?;
         }
-        withdrawn?;
-        title.into_iter().for_each(|title| self.journal().record(Noted::LastTitle(image, title)));
-        Ok(())
+        Ok(withdrawn?)
     }
 }
 

@@ -76,7 +76,7 @@ impl LoggedIn {
 
     async fn withdraw_if_there(&self, image: ImageId) -> Result<(), UserError> {
         match self.client.block(image).timeout(self.timeout).await {
-            Ok(_) => self.withdraw(image).await,
+            Ok(_) => self.withdraw_unprepared(image).await,
             Err(ClientError::Refused(Refusal::UnknownImage { .. })) => self.forget_content_key(image),
             Err(error) => Err(error.into()),
         }

@@ -230,6 +230,7 @@ fn deleted_photos_and_accounts_leave_nothing_behind() {
 
     assert_ne!(traces(&gone, "library/anna"), "");
     done(&scene, "delete gone --user anna");
+    done(&scene, "delete --empty-trash --force --user anna");
     assert_eq!([traces(&gone, "library/anna"), traces(&gone, "content-keys")], ["", ""]);
     assert_eq!(scene.images("ben"), [Some(1)]);
 
@@ -240,7 +241,10 @@ fn deleted_photos_and_accounts_leave_nothing_behind() {
     // A download that is named by its hash looks like a sealed file.
     let download = scene.home().join("library/anna/d41d8cd98f00b204e9800998ecf8427e.png");
     fs::copy(scene.at("photo.png"), &download).unwrap();
-    done(&scene, "delete-account anna --user anna");
+    assert!(
+        done(&scene, "delete-account anna --user anna")
+            .contains("this remains: kept originals or other files")
+    );
     assert!(download.exists());
     assert!(scene.images("ben").is_empty() && !key.exists());
     assert_eq!([traces(&kept, "library/anna"), traces(&kept, "content-keys")], ["", ""]);

@@ -101,6 +101,7 @@ fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_tim
         scene.done(["keepers", "status", "--user", "anna"]).contains("3 of 3 images, verified")
     });
     assert!(scene.run(["delete", "1.png", "2.png", "3.png", "--user", "anna"]).err.contains("30 days"));
+    scene.done(["delete", "--empty-trash", "--force", "--user", "anna"]);
     let offered = |user| scene.done(["undelete", "--user", user]).matches("with ben until").count();
     until("all are offered", || offered("anna") == 3);
     assert_eq!(offered("ben"), 0);
@@ -124,7 +125,7 @@ fn a_deleted_photo_is_restored_on_the_page_until_its_keeper_erases_it_or_the_tim
     let name = scene.names(&trash).remove(0);
     fs::rename(trash.join(&name), trash.join(format!("1 {}", name.split_once(' ').unwrap().1))).unwrap();
     until("the old one is erased", || offered("anna") == 1);
-    assert!(scene.done(["keepers", "erase", "anna", "--user", "ben"]).ends_with("erased: 1\n"));
+    assert!(scene.done(["keepers", "erase", "anna", "--user", "ben", "--force"]).ends_with("erased: 1\n"));
     until("none is offered", || offered("anna") == 0);
     assert_eq!(
         (scene.names(&trash).len(), scene.names(&trash.with_file_name("records"))),

@@ -23,7 +23,10 @@ impl Healing {
     }
 
     fn is_offered(&self, photo: usize) -> bool {
-        self.trial.anna("undelete").to_string().contains(&self.trial.ids[photo])
+        let offers = self.trial.anna("undelete");
+        let is_kept =
+            |offer: &serde_json::Value| offer["image"] == *self.trial.ids[photo] && offer["keeper"] != "anna";
+        offers.as_array().unwrap().iter().any(is_kept)
     }
 
     /// Restarts or ends the keeper's peer. Anna then counts on it, unless she could see that it has stopped keeping.
@@ -74,7 +77,7 @@ impl Healing {
         self.trial.promise(Promise::Deleted(photo), false);
         self.kept.push(photo);
 
-        let told = self.trial.done(KEEPER, "keepers erase anna");
+        let told = self.trial.done(KEEPER, "keepers erase anna --force");
         assert!(
             told["not_deleted"].to_string().contains(&id) && self.copy(KEEPER, photo).is_some(),
             "{told}"
@@ -101,12 +104,12 @@ impl Healing {
         if keeper == Keeper::Keeps {
             until("the keeper offers the photo", || self.is_offered(photo));
         }
-        let told = self.trial.done(KEEPER, "keepers erase anna");
+        let told = self.trial.done(KEEPER, "keepers erase anna --force");
         if told["in_doubt"].to_string().contains(&id) {
             assert!(self.has_restored, "{told}");
-            let ended = self.trial.run(KEEPER, &format!("delete {id}"));
+            let ended = self.trial.run(KEEPER, &format!("delete {id} --force"));
             assert_eq!(ended.code, Some(0), "{ended:?}");
-            self.trial.done(KEEPER, "keepers erase anna");
+            self.trial.done(KEEPER, "keepers erase anna --force");
         } else {
             assert!(!has_file(&self.library(KEEPER), &id), "{told}");
         }
@@ -117,8 +120,11 @@ impl Healing {
     pub(super) fn replace_keeper(&mut self) {
         self.trial.peers.remove(KEEPER);
         let ended = self.trial.run(KEEPER, &format!("delete-account {}", self.keeper));
-        let is_warned = ended.err.contains("destroys the copies that you keep");
-        assert!(ended.code == Some(0) && (is_warned || self.kept.is_empty()), "{ended:?}");
+        if ended.err.contains("destroys the copies that you keep") {
+            self.trial.done(KEEPER, &format!("delete-account {} --force", self.keeper));
+        } else {
+            assert!(ended.code == Some(0) && self.kept.is_empty(), "{ended:?}");
+        }
         assert!(self.status().is_null(), "Anna still counts on a deleted account");
 
         fs::remove_dir_all(self.at(KEEPER, "")).unwrap();
@@ -160,13 +166,13 @@ fn a_photo_that_a_rollback_has_lost_is_not_erased_unless_it_is_damaged() {
     [seal, Step::FallBehind, seal].into_iter().for_each(|step| healing.take(step));
     healing.trial.peers.clear();
     healing.trial.roll_back(true);
-    let told = healing.trial.done(KEEPER, "keepers erase anna");
+    let told = healing.trial.done(KEEPER, "keepers erase anna --force");
     assert!(told["in_doubt"][0] == *healing.trial.ids[1] && healing.copy(KEEPER, 1).is_some(), "{told}");
 
     // A file that was set aside brings nothing back, although it names its owner.
     let path = healing.copy(KEEPER, 1).unwrap();
     fs::rename(&path, path.with_added_extension("damaged")).unwrap();
-    let told = healing.trial.done(KEEPER, "keepers erase anna");
+    let told = healing.trial.done(KEEPER, "keepers erase anna --force");
     assert!(told["erased"] == 1 && !has_file(&healing.library(KEEPER), &healing.trial.ids[1]), "{told}");
 }
 
