@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use self::internet::{Access, Host, Internet, PORT};
 use super::Peer;
-use crate::commands::scene::until;
+use crate::commands::scene::{Ended, until};
 
 /// Seals the photo once the peer has set up the library, and returns the id of the image.
 fn seal(owner: &Host, peer: &Peer, options: &str) -> String {
@@ -93,4 +93,41 @@ fn a_keeper_behind_a_router_delivers_while_the_owner_is_offline() {
     annas.kill();
     assert_eq!(arrival(&ben.peer(""), &carl), image);
     ben.opens(&image);
+}
+
+#[test]
+fn where_anybody_can_register_only_the_images_of_contacts_are_fetched_unasked() {
+    let Some(internet) = Internet::new() else { return };
+    let [anna, ben] = ["anna", "ben"].map(|name| internet.user(name, Access::Public));
+    anna.done("cluster registration open --operator cluster/operator");
+    let annas = anna.peer("");
+    let image = seal(&anna, &annas, "--for ben=1");
+    let bens = ben.peer("");
+    assert_eq!(bens.wait_for("not_accepted")["image"], *image);
+    assert_eq!(annas.wait_for_undelivered("not_accepted")["images"], json!([image]));
+    ben.done(&format!("fetch {image}"));
+    ben.opens(&image);
+    anna.done("seal photo.png -o second.png --for ben=1");
+    assert_ne!(arrival(&bens, &anna), image);
+}
+
+#[test]
+fn a_remote_cluster_that_is_trusted_on_first_use_gets_no_password() {
+    let Some(internet) = Internet::new() else { return };
+    let anna = internet.user("anna", Access::Public);
+    let run = |line: &str, has_ca: bool| {
+        let mut command = anna.veil(line);
+        if !has_ca {
+            command.env_remove("VEIL_CA");
+        }
+        Ended::of(command.env("VEIL_PASSWORD", "correct horse").output().unwrap())
+    };
+    assert_eq!(run("list", false).code, Some(0));
+    for line in
+        ["register ben", "login anna", "passwd", "passwd --key", "rekey --password", "delete-account anna"]
+    {
+        let ended = run(line, false);
+        assert!(ended.code == Some(1) && ended.err.contains("no password is sent"), "{line}: {ended:?}");
+    }
+    assert!(run("login anna", true).err.contains("is wrong"));
 }

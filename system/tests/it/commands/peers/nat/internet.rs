@@ -135,7 +135,8 @@ impl Internet {
     pub fn user(&self, name: &str, access: Access) -> Host {
         let host = Host { joins: false, ..self.host(access) };
         until("the node serves", || host.veil("leader").output().unwrap().status.success());
-        host.done(&format!("register {name} --no-password"));
+        host.done(&format!("register {name} --no-password --operator cluster/operator"));
+        host.done("cluster registration invited --operator cluster/operator");
         host
     }
 }
