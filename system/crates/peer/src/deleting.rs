@@ -1,6 +1,11 @@
 //! Deletes photos and accounts. What may be somebody's last copy is only destroyed if that is forced.
 
-use std::{collections::BTreeSet, fmt, fs, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt, fs,
+    path::PathBuf,
+    time::Duration,
+};
 
 use tokio::time::{Instant, sleep};
 use veil_client::{ClientError, Credential};
@@ -9,7 +14,10 @@ use veil_env::{FileError, os_error::with_causes};
 use veil_types::{ImageId, UserName, count_of, shown};
 use veil_user::{LoggedIn, UserError, removed};
 
-use crate::{Kept, Library, about_file, kept_for_others, library::lock};
+use crate::{
+    Kept, Library, about_file,
+    library::{lock, trash::Trash},
+};
 
 /// How long the deletion of an account waits for the user's peer to end. A peer notices a logout within a second.
 const PEER_ENDS: Duration = Duration::from_secs(20);
@@ -95,6 +103,21 @@ pub(crate) fn allow(losses: impl IntoIterator<Item = Loss>, is_forced: bool) -> 
         !matches!(loss, Loss::Kept(_, 0) | Loss::Final(0) | Loss::Unlisted(0) | Loss::Trash(0))
     });
     if is_forced || losses.is_empty() { Ok(()) } else { Err(DeleteError::LastCopies(losses)) }
+}
+
+/// For how many of the chosen images this device holds the second copy, by owner. Those in the trash count too.
+pub fn kept_for_others(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) -> BTreeMap<UserName, usize> {
+    // Without the library, nothing in it is deleted either.
+    let Ok(library) = Library::of(&me.home, &me.user) else { return BTreeMap::new() };
+    let (files, trash, mut counts) =
+        (library.files().unwrap_or_default(), Trash::of(&library).files, BTreeMap::new());
+    for image in library.recorded().into_iter().filter(|image| is_chosen(*image)) {
+        let in_library = || Some(about_file(files.get(&image)?)?.1);
+        if let Some(owner) = trash.get(&image).map(|file| file.owner.clone()).or_else(in_library) {
+            *counts.entry(owner).or_default() += 1;
+        }
+    }
+    counts
 }
 
 fn kept(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) -> impl Iterator<Item = Loss> {

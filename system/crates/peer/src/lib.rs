@@ -38,7 +38,10 @@ mod watched;
 
 pub use self::{
     batch::{Batch, BatchError, Counts, Outcome},
-    deleting::{DeleteError, Loss, Remnant, delete_account, delete_images, empty_trash, withdraw_image},
+    deleting::{
+        DeleteError, Loss, Remnant, delete_account, delete_images, empty_trash, kept_for_others,
+        withdraw_image,
+    },
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
     find::{FindError, Named, file_of, find, newest_to_view},
@@ -64,7 +67,7 @@ pub use self::{
 pub use self::{
     reconcile::Returning,
     running::{Options, run_with},
-    second_copies::{Erased, UndeleteError, erase_deleted, kept_for_others, undelete},
+    second_copies::{Erased, UndeleteError, erase_deleted, undelete},
     session::Route,
     sharing::undelivered,
 };

@@ -174,18 +174,3 @@ async fn look_up(
     let proven = deletions.proven(me, &listed, &unknown).await?;
     Ok((listed, proven))
 }
-
-/// For how many of the chosen images this device holds the second copy, by owner. Those in the trash count too.
-pub fn kept_for_others(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) -> BTreeMap<UserName, usize> {
-    // Without the library, nothing in it is deleted either.
-    let Ok(library) = Library::of(&me.home, &me.user) else { return BTreeMap::new() };
-    let (files, trash, mut counts) =
-        (library.files().unwrap_or_default(), Trash::of(&library).files, BTreeMap::new());
-    for image in library.recorded().into_iter().filter(|image| is_chosen(*image)) {
-        let in_library = || Some(about_file(files.get(&image)?)?.1);
-        if let Some(owner) = trash.get(&image).map(|file| file.owner.clone()).or_else(in_library) {
-            *counts.entry(owner).or_default() += 1;
-        }
-    }
-    counts
-}

@@ -9,14 +9,7 @@ use tokio::time::Instant;
 use veil_directory::extension::album::Ending;
 
 use super::{Queue, Settled, SettledAs};
-use crate::{LoggedIn, UserError, UserOrGroup, album::access::PhotoGrant};
-
-/// Whether an image with these grants was taken back from `whom`, or may have been from everybody.
-fn is_taken_back(grants: &[&PhotoGrant], whom: &UserOrGroup) -> bool {
-    let is_closed = grants.iter().all(|grant| grant.left == 0);
-    let mut revoked = grants.iter().filter(|grant| grant.left == 0 && grant.ending == Some(Ending::Revoked));
-    revoked.any(|grant| is_closed || grant.whom == *whom)
-}
+use crate::{LoggedIn, UserError, UserOrGroup};
 
 impl Queue {
     pub(super) async fn drop_overruled(
@@ -37,8 +30,13 @@ impl Queue {
         };
         for one in waiting {
             let Some((image, whom, 1..)) = one.change.views_set() else { continue };
-            let is_overruled = matches!(&whom, UserOrGroup::User(user) if blocked.contains(user))
-                || is_taken_back(&Vec::from_iter(grants.iter().filter(|grant| grant.image == image)), &whom);
+            let of_image = || grants.iter().filter(|grant| grant.image == image);
+            // It may have been taken back from everybody.
+            let is_closed = of_image().all(|grant| grant.left == 0);
+            let mut revoked =
+                of_image().filter(|grant| grant.left == 0 && grant.ending == Some(Ending::Revoked));
+            let is_overruled = revoked.any(|grant| is_closed || grant.whom == whom)
+                || matches!(&whom, UserOrGroup::User(user) if blocked.contains(user));
             if is_overruled && let Some(waiting) = self.cancel(one.number)? {
                 on_settled(Settled { waiting, end: SettledAs::Overruled });
             }

@@ -60,6 +60,9 @@ impl Healing {
         before.album = ALBUMS.into_iter().find(|album| *album != before.album).unwrap();
         self.act(Action::Move { photo, album: before.album });
         self.act(Action::Delete { photo });
+        for home in &self.trial.devices {
+            self.trial.done(home, "delete --empty-trash --force");
+        }
         until("the keeper offers the photo", || self.is_offered(photo));
         if keeper == Keeper::Stopped {
             self.set_keeper(keeper);
