@@ -248,20 +248,27 @@ pub async fn delete_account(
     let deleted = async {
         let _no_peer = end_peer(me).await?;
         let withdrawn = me.close_account().await?;
-        match library.delete_all() {
-            Err(error) => remnants.push(Remnant::File(error)),
-            Ok(()) if fs::read_dir(folder()).is_ok_and(|mut files| files.next().is_some()) => {
-                remnants.push(Remnant::OtherFiles(folder()));
-            }
-            // Its name tells whose it was, but a folder elsewhere is the user's own.
-            Ok(()) if folder().starts_with(me.home.folder()) => drop(fs::remove_dir(folder())),
-            Ok(()) => {}
+        // The library may have been in the home folder before it was moved.
+        let at_home = Library::at(me.home.folder().join("library").join(me.user.as_str()));
+        remnants.extend(delete_library(&library));
+        if at_home.folder() != library.folder() {
+            remnants.extend(delete_library(&at_home));
         }
+        // It fails if anything remains. A folder elsewhere is the user's own.
+        let _ = fs::remove_dir(at_home.folder());
         remnants.extend(me.forget_account().await?.into_iter().map(|error| Remnant::File(error.into())));
         Ok::<_, DeleteError>(withdrawn)
     };
     let withdrawn = deleted.await.inspect_err(|_| drop(me.home.write_session(&me.user, &me.session)))?;
     Ok((withdrawn, remnants))
+}
+
+fn delete_library(library: &Library) -> Option<Remnant> {
+    if let Err(error) = library.delete_all() {
+        return Some(Remnant::File(error));
+    }
+    let has_files = fs::read_dir(library.folder()).is_ok_and(|mut files| files.next().is_some());
+    has_files.then(|| Remnant::OtherFiles(library.folder().to_owned()))
 }
 
 /// Ends the user's peer as a logout does, but the session stays valid. No peer starts until the result is dropped.

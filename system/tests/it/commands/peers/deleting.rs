@@ -106,6 +106,8 @@ fn a_keeper_destroys_no_copy_without_force() {
 #[test]
 fn an_account_whose_drive_is_missing_is_deleted_only_by_force_and_names_the_library() {
     let scene = Scene::new();
+    Peer::start(&scene, "anna", &[]).0.kill();
+    seal(&scene, &[], "earlier.png");
     Peer::start(&scene, "anna", &["--folder", "drive/library"]).0.kill();
     seal(&scene, &["ben=1"], "s.png");
     fs::rename(scene.at("drive"), scene.at("unplugged")).unwrap();
@@ -113,6 +115,7 @@ fn an_account_whose_drive_is_missing_is_deleted_only_by_force_and_names_the_libr
     assert_eq!(scene.left(), 1);
     let told = anna(&scene, "delete-account anna --force");
     assert!(told.contains("this remains: your library") && told.contains("drive/library"), "{told}");
+    assert_eq!(named(&scene, &scene.home(), "anna"), "");
 }
 
 #[test]
