@@ -56,7 +56,7 @@ use self::{
     images::{
         album, delete, describe, grant, inbox, inspect, list,
         queue::{self, Queued},
-        repair, request, restore, rules, seal, view,
+        reopen, repair, request, restore, rules, seal, view,
     },
     operator::{directory, leader, member, status, tasks},
     peers::{fetch, gallery, library, online, open, peer, send, undelivered},
@@ -135,6 +135,7 @@ enum Command {
     #[command(visible_alias = "share")]
     Grant(grant::GrantArgs),
     Revoke(grant::RevokeArgs),
+    Reopen(reopen::ReopenArgs),
     Request(request::RequestArgs),
     Requests(request::RequestsArgs),
     Answer(request::AnswerArgs),
@@ -308,6 +309,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::View(args) => block_on(view::run(args)),
         Command::Grant(args) => block_on(grant::run(args)),
         Command::Revoke(args) => block_on(grant::revoke(args)),
+        Command::Reopen(args) => block_on(reopen::run(args)),
         Command::Status(args) => block_on(status::run(args)),
         Command::Leader(args) => block_on(leader::run(args)),
         Command::Tasks(args) => block_on(tasks::run(args)),

@@ -97,7 +97,7 @@ impl Directory {
     pub(crate) fn involved(&self, name: &UserName, image: ImageId) -> Result<(), Refusal> {
         match self.images.get(&image) {
             None => Err(Refusal::UnknownImage { image }),
-            Some(record) if record.owner == *name || self.index.views_left(record, name).is_some() => Ok(()),
+            Some(record) if record.owner == *name || self.views_left(image, record, name).is_some() => Ok(()),
             Some(_) => Err(Refusal::NoGrant { image, viewer: name.clone() }),
         }
     }
@@ -105,7 +105,7 @@ impl Directory {
     /// The owner of the image, and users who have views left, directly or through a group.
     pub(crate) fn viewer(&self, name: &UserName, image: ImageId) -> Result<(), Refusal> {
         let record = self.images.get(&image).ok_or(Refusal::UnknownImage { image })?;
-        match self.index.views_left(record, name) {
+        match self.views_left(image, record, name) {
             _ if record.owner == *name => Ok(()),
             None => Err(Refusal::NoGrant { image, viewer: name.clone() }),
             Some(0) => Err(Refusal::QuotaUsedUp { image, viewer: name.clone() }),

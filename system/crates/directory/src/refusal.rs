@@ -213,7 +213,9 @@ pub enum Refusal {
     #[error("registration is closed: only operators can register users")]
     RegistrationClosed,
     /// Only users with an invitation can register.
-    #[error("only users with an invitation can register: ask a user of this cluster for one (`veil invite`)")]
+    #[error(
+        "only users with an invitation can register: ask a user of this cluster for one (`veil invite`). An operator adds --operator"
+    )]
     InvitationNeeded,
     /// The invitation does not exist, or is no longer valid.
     #[error(

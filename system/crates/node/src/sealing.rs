@@ -143,6 +143,9 @@ impl Sealing {
         }
         drop(sealed.png);
         let (wrapped, owner_key) = on_record;
+        // The key that wraps a remembered answer may have been dropped.
+        let current = self.forwarder.consensus.directory().wrapped_key(image);
+        let wrapped = current.filter(|current| current.under > wrapped.under).unwrap_or(wrapped);
         let key =
             self.keys.get().ring().unwrap(image, &wrapped).map_err(|error| done_without_result(&error))?;
         let sealed_again = self.seal_under(&key, owner_key, &task).await;

@@ -8,8 +8,14 @@ use std::{
 use serde::Serialize;
 use veil_client::{Client, ClientError};
 use veil_directory::{
-    Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, Restore,
-    extension::dump::{DumpExtensions, ExtensionRecord, FullDump, RestoreExtensions, Restored},
+    Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, RegistrationMode, RegistrationPolicy,
+    Restore, SetRegistration,
+    extension::{
+        dump::{DumpExtensions, ExtensionRecord, FullDump, RestoreExtensions, Restored},
+        hold::{HoldViews, OldViews},
+        old_keys::KeyUse,
+        rollback::RevokeViews,
+    },
 };
 use veil_env::system_clock;
 
@@ -161,6 +167,9 @@ pub enum LoadError {
         /// What there is, such as `users`.
         what: &'static str,
     },
+    /// The cluster version is too low to keep photos closed. Nothing was changed.
+    #[error("photos that were taken back since the dump would open again: {0}")]
+    CannotHold(ClientError),
     /// The cluster refused or did not answer. A part may be restored.
     #[error("{0}")]
     Client(#[from] ClientError),
@@ -175,9 +184,10 @@ pub async fn load_directory(
     client: &Client,
     backup: Backup,
     resume: bool,
+    views: OldViews,
     timeout: Duration,
 ) -> Result<Loaded, LoadError> {
-    load_dump(client, FullDump { base: backup, extensions: Vec::new() }, resume, timeout).await
+    load_dump(client, FullDump { base: backup, extensions: Vec::new() }, resume, views, timeout).await
 }
 
 /// The same for all that a dump contains.
@@ -185,10 +195,11 @@ pub async fn load_dump(
     client: &Client,
     mut dump: FullDump,
     resume: bool,
+    views: OldViews,
     timeout: Duration,
 ) -> Result<Loaded, LoadError> {
     let backup = &mut dump.base;
-    let taken_ms = backup.taken_ms;
+    let (taken_ms, registration) = (backup.taken_ms, backup.registration);
     let (notices, requests) = backup.fit_limits();
     if notices + requests > 0 {
         veil_env::warn!(
@@ -200,9 +211,23 @@ pub async fn load_dump(
         backup.images.iter().filter_map(|line| Some((line.image.image, line.image.key()?))).collect();
     // Check everything first, because a load cannot be undone.
     let (portions, extensions) = dump.into_portions().map_err(LoadError::Inconsistent)?;
-    if !extensions.is_empty() {
-        // Fails if the cluster version is too low for them.
-        client.query(DumpExtensions { after: None }).timeout(timeout).await?;
+    let records = portions.iter().map(Vec::len).chain(extensions.iter().map(|one| one.records.len())).sum();
+    let mut loaded = Loaded { records, restored: 0 };
+    if views != OldViews::Keep {
+        // This asks for the cluster version that holds views.
+        match client.query(KeyUse { number: in_use }).timeout(timeout).await {
+            Err(error) if error.needs_upgrade() => return Err(LoadError::CannotHold(error)),
+            needs => needs?,
+        };
+    }
+    let known = match client.query(DumpExtensions { after: None }).timeout(timeout).await {
+        Err(error) if error.needs_upgrade() && extensions.is_empty() => Vec::new(),
+        page => page?.1,
+    };
+    // Loading it again would bring back what was deleted since.
+    let is_this_load = |record: &ExtensionRecord| matches!(record, ExtensionRecord::Restored(load) if load.taken_ms == taken_ms && load.at_ms > 0);
+    if resume && known.iter().any(is_this_load) {
+        return Ok(loaded);
     }
     client.operator().check_keys(in_use, &keys).timeout(timeout).await.map_err(LoadError::Keys)?;
     if !resume {
@@ -228,15 +253,34 @@ pub async fn load_dump(
     if !resume {
         mark(0).await?;
     }
-    let mut loaded = Loaded { records: 0, restored: 0 };
     for portion in portions {
-        loaded.records += portion.len();
         let restore = Restore { records: portion };
         loaded.restored += client.operator().restore(restore).timeout(timeout).await?;
     }
     for portion in extensions {
-        loaded.records += portion.records.len();
         loaded.restored += client.execute(portion).timeout(timeout).await?;
+    }
+    // A cluster keeps the policy that it has. Its default gives way to the dump's, unless that would let anybody in.
+    if let Some(RegistrationPolicy { mode, valid_s, longest_s, per_user }) = registration
+        && mode != RegistrationMode::Open
+        && client.operator().registration().timeout(timeout).await? == RegistrationPolicy::by_invitation()
+    {
+        let set = SetRegistration {
+            mode: Some(mode),
+            valid_s: Some(valid_s),
+            longest_s: Some(longest_s),
+            per_user: Some(per_user),
+        };
+        client.operator().set_registration(set).timeout(timeout).await?;
+    }
+    match views {
+        OldViews::Hold => client.execute(HoldViews).timeout(timeout).await?,
+        OldViews::Keep => {}
+        OldViews::Revoke => {
+            for command in RevokeViews::of(keys.iter().map(|(image, _)| *image)) {
+                client.execute(command).timeout(timeout).await?;
+            }
+        }
     }
     // Last, because devices then compare the directory with what they know.
     if !mark(system_clock()()).await? {

@@ -3,6 +3,7 @@
 //! No views are granted again, because nobody knows how many were used. The user is told what to share again instead.
 
 mod intent;
+mod release;
 mod report;
 
 use std::{
@@ -17,6 +18,7 @@ use veil_directory::{
         ExtensionCommand,
         album::{Grantee, MovePhotos, SetGrants, Share},
         dump::{Restored, Restores},
+        hold::RepeatGrants,
         receipt::{Receipts, Reregister},
         recovery::Undelete,
     },
@@ -79,7 +81,8 @@ impl LoggedIn {
         let mut lines = before.untold.clone();
         if let Some(last) = state.restores.last() {
             let mut report = Report::default();
-            let refused = self.replay(&state.restores, &new, &before.refused, &mut report).await;
+            let is_held = self.is_held().await?;
+            let refused = self.replay(&state.restores, &new, &before.refused, is_held, &mut report).await;
             lines.extend(report.lines());
             state.refused = match refused {
                 Ok(refused) => refused,
@@ -88,6 +91,12 @@ impl LoggedIn {
                     return Err(error);
                 }
             };
+            if is_held {
+                // The queue needs to know the restores. Without a session, the next command tries again.
+                let unfinished = State { untold: lines.clone(), session: String::new(), ..state.clone() };
+                journal.store_state(&unfinished)?;
+                self.report_caught_up(&mut lines).await?;
+            }
             // A device that has no journal may be newer than the restore.
             let is_news = match before.session.is_empty() {
                 true => system_clock()().abs_diff(last.at_ms) < NEWS_MS,
@@ -102,7 +111,7 @@ impl LoggedIn {
                 state.report = Some((system_clock()(), lines.clone()));
             }
         }
-        if state != before {
+        if state != journal.state()? {
             journal.store_state(&state)?;
         }
         Ok(lines)
@@ -114,6 +123,7 @@ impl LoggedIn {
         all: &BTreeSet<Restored>,
         new: &[Restored],
         refused: &BTreeSet<ImageId>,
+        is_held: bool,
         report: &mut Report,
     ) -> Result<BTreeSet<ImageId>, UserError> {
         let is_lost = |at_ms| new.iter().any(|restored| restored.may_have_lost(at_ms));
@@ -157,11 +167,11 @@ impl LoggedIn {
                 }
             }
             // Before the moves, so that former viewers learn no new title.
-            let revoked = self.repeat_views(&intent, report).await?;
+            let revoked = self.repeat_views(&intent, is_held, report).await?;
             self.repeat_moves(&intent, &own, report).await?;
             self.repeat_others(&intent, report).await?;
             self.report_names(&intent, &own, report).await?;
-            let remaining = self.remaining(&revoked, Focus::default()).await.to_string();
+            let remaining = self.remaining(&revoked, Focus::default()).await.without_hold().to_string();
             if !remaining.is_empty() {
                 report.add("who can open those that were taken back", &remaining);
             }
@@ -282,7 +292,12 @@ impl LoggedIn {
     }
 
     /// Returns the images that were taken back from somebody.
-    async fn repeat_views(&self, intent: &Intent, report: &mut Report) -> Result<Vec<ImageId>, UserError> {
+    async fn repeat_views(
+        &self,
+        intent: &Intent,
+        is_held: bool,
+        report: &mut Report,
+    ) -> Result<Vec<ImageId>, UserError> {
         let mut revoked = BTreeSet::new();
         for photo in self.sharing(&Vec::from_iter(intent.views.keys().copied())).await? {
             let image = photo.details.image;
@@ -301,9 +316,19 @@ impl LoggedIn {
                         shares: steps.iter().map(share).collect(),
                         answer: None,
                     };
-                    self.client.execute(command).timeout(self.timeout)
+                    async move {
+                        match is_held {
+                            true => self.client.execute(RepeatGrants(command)).timeout(self.timeout).await,
+                            false => self.client.execute(command).timeout(self.timeout).await,
+                        }
+                    }
                 };
-                let heading = match grants.get(whom).map(|grant| grant.left) {
+                // A revocation also ends the views that a user has through a group.
+                let has_group_views = views == 0
+                    && matches!(whom, UserOrGroup::User(user) if !photo.details.group_grants.is_empty()
+                        && !self.access(&[image]).await?.revocable(user).is_empty());
+                let left = grants.get(whom).map(|grant| grant.left).max(has_group_views.then_some(1));
+                let heading = match left {
                     Some(left) if views < left => match refusal_of(set(&[views]).await)? {
                         Some(refusal) => format!("could not be taken back from {whom} ({refusal})"),
                         None if views > 0 => format!("views of {whom} lowered to {views} again"),

@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// How long a deleted image can be undeleted, milliseconds.
-pub const RETENTION_MS: u64 = 30 * 24 * 3_600_000;
+pub const RETENTION_MS: u64 = veil_directory::extension::old_keys::TRASH_MS;
 
 impl LoggedIn {
     fn deleted_file(&self, image: ImageId) -> PathBuf {

@@ -64,7 +64,7 @@ impl Link {
     /// The versions of the protocol that this program speaks on such a link.
     pub const fn protocols(self) -> VersionRange {
         let newest = match self {
-            Self::Client => 17,
+            Self::Client => 18,
             Self::Cluster => 14,
             Self::Peer => 13,
         };

@@ -3,6 +3,7 @@
 pub(super) mod duration;
 pub(super) mod file;
 pub(super) mod image;
+pub(super) mod old_views;
 pub(super) mod passphrase;
 pub(super) mod password;
 pub(super) mod published;

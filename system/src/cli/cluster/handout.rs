@@ -1,7 +1,7 @@
 //! The files in the folder made by `veil cluster init`.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
     fs::{self, DirBuilder},
     os::unix::fs::DirBuilderExt,
@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::Context;
 use veil_crypto::identity::{AuthorityPem, ClusterKeys, Issued};
-use veil_env::files::secret;
+use veil_env::files::{secret, text::read_toml};
 use veil_types::{Member, NodeId, text};
 use veil_wire::tls::Certificate;
 
@@ -138,6 +138,13 @@ impl<'a> Handout<'a> {
         }
         nodes.sort_unstable();
         Ok(nodes)
+    }
+
+    /// The text of each node's configuration.
+    pub(super) fn configs(&self) -> anyhow::Result<BTreeMap<NodeId, String>> {
+        let paths = self.nodes()?.into_iter().map(|id| (id, self.node(id).join(CONFIG)));
+        let paths = paths.filter(|(_, path)| path.exists());
+        paths.map(|(id, path)| Ok((id, read_toml(&path, u64::MAX).with_context(|| shown(&path))?))).collect()
     }
 
     pub(super) fn has_operator(&self) -> bool {

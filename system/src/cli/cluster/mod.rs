@@ -9,6 +9,7 @@ mod recover;
 mod registration;
 mod restore;
 mod rotate;
+mod running;
 mod set_clock;
 mod volumes;
 
@@ -86,7 +87,8 @@ pub enum ClusterCommand {
     /// Generate another key-encryption key, which encrypts the content keys of images.
     ///
     /// Adds it to the cluster.key of every node in DIR. A node that runs from its folder there uses it within
-    /// seconds. For nodes on other machines, copy cluster.key. Then use `veil cluster rewrap`.
+    /// seconds. For nodes on other machines, copy cluster.key. Then use `veil cluster rewrap`. Does nothing if the
+    /// cluster says that the last key that was added is not in use yet.
     AddKey(rotate::AddKeyArgs),
     /// Encrypt the content keys of all images under the newest key-encryption key.
     ///
@@ -95,8 +97,8 @@ pub enum ClusterCommand {
     Rewrap(rotate::RewrapArgs),
     /// Delete a key-encryption key that is no longer in use.
     ///
-    /// Wait at least five minutes after `veil cluster rewrap`, because repeated requests still get content
-    /// keys under the old key. Older snapshots and dumps are useless without it.
+    /// Asks the running cluster, and refuses if a photo needs the key, or if there is no answer. Older dumps are useless
+    /// without it.
     DropKey(rotate::DropKeyArgs),
     /// Show the quotas of the cluster and how much of them is used, or set quotas.
     ///
@@ -104,7 +106,7 @@ pub enum ClusterCommand {
     Limits(limits::LimitsArgs),
     /// Show or set who may register, and how long invitations are valid.
     ///
-    /// The default is `open`. With `invited`, users let others in with `veil invite`. With `closed`, only
+    /// A new cluster is `open` if it is on loopback, and otherwise `invited`. With `invited`, users let others in with `veil invite`. With `closed`, only
     /// operators register users: `veil register NAME --operator DIR`. Needs --operator.
     Registration(registration::RegistrationArgs),
     /// List the clusters that were joined on this device. `*` marks the one that commands use.

@@ -10,6 +10,7 @@ use veil_consensus::{
     DiskId,
     raft::{Survivor, SurvivorContents},
 };
+use veil_directory::extension::hold::OldViews;
 use veil_env::{
     Entropy,
     disk::Folder,
@@ -19,7 +20,9 @@ use veil_env::{
 use veil_types::Member;
 use veil_wire::tls::Tls;
 
-use crate::cli::{Form, Stream, block_on, complain, say, terminal::escape::shown};
+use crate::cli::{
+    Form, Stream, args::old_views::OldViewsArgs, block_on, complain, say, terminal::escape::shown,
+};
 
 /// Options of `veil cluster recover`.
 #[derive(Debug, Args)]
@@ -30,9 +33,8 @@ pub struct RecoverArgs {
     /// Recover the cluster. Without this option, nothing is changed.
     #[arg(long)]
     yes: bool,
-    /// Take every photo back from all its viewers, so that none of the old grants works. Owners then share again.
-    #[arg(long)]
-    revoke_views: bool,
+    #[command(flatten)]
+    views: OldViewsArgs,
     /// Print JSON, for scripts.
     #[arg(long)]
     json: bool,
@@ -42,7 +44,7 @@ pub struct RecoverArgs {
 ///
 /// # Errors
 /// If `--yes` is missing, other members still answer, or the folder cannot be used.
-pub(super) fn recover(RecoverArgs { config, yes, revoke_views, json }: &RecoverArgs) -> anyhow::Result<()> {
+pub(super) fn recover(RecoverArgs { config, yes, views, json }: &RecoverArgs) -> anyhow::Result<()> {
     let config = NodeConfig::load(config)?;
     let name = || format!("data folder {}", shown(&config.data));
     let there = std::fs::metadata(&config.data).with_context(name)?;
@@ -63,31 +65,29 @@ pub(super) fn recover(RecoverArgs { config, yes, revoke_views, json }: &RecoverA
         tell(config.id, &contents, &others)?;
     }
     anyhow::ensure!(*yes, "nothing was changed: use --yes to make node {} the only member", config.id);
-    let entries = survivor.rollback_entries(system_clock()(), *revoke_views);
-    anyhow::ensure!(
-        !revoke_views || !entries.is_empty(),
-        "nothing was changed: --revoke-views needs cluster version 4. Recover without it, make a backup, and restore that with the option"
-    );
+    let entries = match survivor.rollback_entries(system_clock()(), views.chosen()) {
+        Err(refusal) if views.chosen() == OldViews::Keep => {
+            complain(format_args!(
+                "the loss is not recorded, so devices will not repeat their revocations: {refusal}"
+            ));
+            Vec::new()
+        }
+        entries => entries.context(
+            "nothing was changed: the loss cannot be recorded, and only --keep-views does without",
+        )?,
+    };
     folder.claim(config.id).with_context(name)?;
     let fresh = DiskId::new(system_clock()(), Entropy::from_system().bits());
     survivor.recover_after(fresh, &entries).with_context(name)?;
-    complain(match !entries.is_empty() {
-        true => {
-            "all sessions end, as after a restore. Ask users without a running peer to log in soon: their devices then \
-                 repeat the revocations that were lost"
-        }
-        false => {
-            "this cluster cannot record the loss, because of its version or its quotas. Ask all users to check who can see their photos"
-        }
-    });
     let SurvivorContents { last, term, committed, at_ms, users, images } = contents;
     let report = json!({
         "id": config.id, "last": last, "term": term, "committed": committed, "at_ms": at_ms,
         "users": users, "images": images, "members_before": others,
     });
     let text = format!(
-        "node {} is the only member now. Start it; then start others with empty folders, and `veil member add` them",
-        config.id
+        "node {} is the only member now. Start it; then start others with empty folders, and `veil member add` them\n{}",
+        config.id,
+        views.outcome()
     );
     Ok(Form::json_if(*json).say_done(Stream::Output, text, &report)?)
 }
@@ -107,9 +107,6 @@ fn tell(id: u64, contents: &SurvivorContents, others: &[Member]) -> anyhow::Resu
     for Member { id, client, cluster } in others {
         say(format_args!("node {id} ({client}, {cluster}) does not answer, and will no longer be a member"))?;
     }
-    say(
-        "views that were revoked there work again until the owner's device logs in, unless you use --revoke-views",
-    )?;
     say(
         "if the other nodes still run but cannot be reached from here, they will stop when they reach this node again, and \
          everything that they have acknowledged since is lost",

@@ -28,7 +28,7 @@ use veil_config::NodeConfig;
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
 use veil_directory::{
     CLUSTER_VERSIONS,
-    extension::{dump::FullDump, rollback::RevokeViews},
+    extension::{dump::FullDump, hold::OldViews},
 };
 use veil_env::{
     Entropy,
@@ -49,7 +49,7 @@ use super::{
     volumes::{is_free, move_into},
 };
 use crate::cli::{
-    args::published::PublishedArgs,
+    args::{old_views::OldViewsArgs, published::PublishedArgs},
     terminal::{escape::shown, output::STANDARD},
 };
 
@@ -72,9 +72,8 @@ pub(crate) struct RestoreArgs {
     /// Restore onto different hosts, given as for `veil cluster init`. Users then run `veil cluster use NAME --nodes`.
     #[arg(long = "host", value_name = "HOST", conflicts_with = "published_host")]
     hosts: Vec<String>,
-    /// Take every photo back from all its viewers, so that none of the old grants works. Owners then share again.
-    #[arg(long)]
-    revoke_views: bool,
+    #[command(flatten)]
+    views: OldViewsArgs,
     #[command(flatten)]
     published: PublishedArgs,
     #[command(flatten)]
@@ -82,7 +81,7 @@ pub(crate) struct RestoreArgs {
 }
 
 pub(super) async fn run(
-    RestoreArgs { file, folder, hosts, revoke_views, published, made }: RestoreArgs,
+    RestoreArgs { file, folder, hosts, views, published, made }: RestoreArgs,
 ) -> anyhow::Result<()> {
     let archive = match file.as_os_str() == STANDARD {
         true => Archive::read(io::stdin().lock()),
@@ -116,7 +115,7 @@ pub(super) async fn run(
     let (listed, ()) = Unfinished::make(&unfinished, create).with_context(|| shown(&folder))?;
     let restoring = async {
         let has_store =
-            fill(&unfinished, &archive, directory, &nodes, hosts.is_empty(), made.validity(), revoke_views)
+            fill(&unfinished, &archive, directory, &nodes, hosts.is_empty(), made.validity(), views.chosen())
                 .await?;
         listed.finish(|| move_into(&unfinished, &target)).with_context(|| shown(&folder))?;
         File::open(parent)?.sync_all()?;
@@ -132,13 +131,11 @@ pub(super) async fn run(
     if has_store {
         let (dump, operator) = (shown(&folder.join(DUMP)), shown(&folder.join("operator")));
         text += &format!(
-            "\nthe database of `store` has to be empty; then:\n  veil directory load {dump} --operator {operator}"
+            "\nthe database of `store` has to be empty; then:\n  veil directory load {dump} --operator {operator}{}",
+            views.typed()
         );
     }
-    if !revoke_views {
-        text += "\nviews that were revoked since the backup work again until the device that revoked them logs in. If it may be \
-                 lost, restore with --revoke-views instead";
-    }
+    text += &format!("\n{}", views.outcome());
     let report =
         json!({ "users": users, "images": images, "nodes": all_in_json(&folders), "loaded": !has_store });
     say_made(&made, text, &report)
@@ -159,7 +156,8 @@ pub(super) async fn verify(bytes: &[u8], parent: &Path) -> anyhow::Result<()> {
     let (listed, folder) = created.context("cannot create a folder for the trial: set TMPDIR")?;
     let validity = Validity { from: SystemTime::now(), length: TIMEOUT };
     let filled =
-        async { fill(&folder, &archive, archive.directory()?, &nodes, true, validity, false).await }.await;
+        async { fill(&folder, &archive, archive.directory()?, &nodes, true, validity, OldViews::Hold).await }
+            .await;
     listed.finish(|| fs::remove_dir_all(&folder))?;
     filled.map(drop)
 }
@@ -172,13 +170,9 @@ async fn fill(
     nodes: &[NodeAddresses],
     has_same_addresses: bool,
     validity: Validity,
-    revokes_views: bool,
+    views: OldViews,
 ) -> anyhow::Result<bool> {
     let Some(configs) = write_files(folder, archive, nodes, has_same_addresses, validity)? else {
-        anyhow::ensure!(
-            !revokes_views,
-            "--revoke-views cannot be used for nodes that keep their log in a database"
-        );
         secret::replace(&folder.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?;
         return Ok(true);
     };
@@ -188,7 +182,7 @@ async fn fill(
         let log = Dispatch::default();
         let _quiet = (!tracing::enabled!(Level::INFO)).then(|| set_default(NoSubscriber::new()));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(Box::pin(load(configs, &keys, directory, revokes_views, log))).map(|()| false)
+        runtime.block_on(Box::pin(load(configs, &keys, directory, views, log))).map(|()| false)
     })
     .await?
 }
@@ -259,7 +253,7 @@ async fn load(
     configs: Vec<NodeConfig>,
     keys: &ClusterKeys,
     directory: FullDump,
-    revokes_views: bool,
+    views: OldViews,
     log: Dispatch,
 ) -> anyhow::Result<()> {
     let network = Arc::new(Pipes::default());
@@ -284,13 +278,7 @@ async fn load(
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
     let loaded = async {
         timeout(TIMEOUT, until_upgraded(&client)).await.context("the nodes have not formed a cluster")??;
-        let revocations = RevokeViews::of(
-            directory.base.images.iter().map(|one| one.image.image).filter(|_| revokes_views),
-        );
-        load_dump(&client, directory, false, TIMEOUT).with_subscriber(log).await?;
-        for command in revocations {
-            client.execute(command).timeout(TIMEOUT).await?;
-        }
+        load_dump(&client, directory, false, views, TIMEOUT).with_subscriber(log).await?;
         timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
     };
     let loaded = loaded.await;

@@ -118,7 +118,7 @@ fn hosts_are_names_or_addresses_without_ports() {
 }
 
 #[test]
-fn keys_are_added_to_every_node_and_all_but_the_newest_can_be_dropped() {
+fn keys_are_added_to_every_node_and_none_is_dropped_without_the_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let public = make(folder, &three(), day()).unwrap().public;
@@ -134,14 +134,14 @@ fn keys_are_added_to_every_node_and_all_but_the_newest_can_be_dropped() {
     assert_eq!(test_support::mode(&folder.join("n2/cluster.key")), 0o600);
     let newest = rotate::drop_key(&rotate::DropKeyArgs::of(folder, 2)).unwrap_err().to_string();
     assert!(newest.contains("key 2 is the newest"), "{newest}");
-    rotate::drop_key(&rotate::DropKeyArgs::of(folder, 1)).unwrap();
-    assert_eq!(numbers(), [2]);
-    assert!(rotate::drop_key(&rotate::DropKeyArgs::of(folder, 1)).is_err());
+    let unknown = rotate::drop_key(&rotate::DropKeyArgs::of(folder, 1)).unwrap_err();
+    assert!(format!("{unknown:#}").contains("cannot tell"), "{unknown:#}");
+    assert_eq!(numbers(), [1, 2]);
     // A node that is added later has the same keys.
     let added = AddNodeArgs { folder: folder.to_owned(), id: 4, host: None, made: made_args() };
     add_node(&added).unwrap();
     let keys = config(folder, 4).cluster_keys().unwrap();
-    assert_eq!(keys.ring().numbers().collect::<Vec<_>>(), [2]);
+    assert_eq!(keys.ring().numbers().collect::<Vec<_>>(), [1, 2]);
 }
 
 #[test]

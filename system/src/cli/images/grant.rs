@@ -31,6 +31,8 @@ pub(crate) struct GrantArgs {
 }
 
 /// Revoke a user's or group's remaining views of your image.
+///
+/// A user can then no longer open it through a group either, until you grant them views again.
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
     /// The image: its id or title, or the sealed file.

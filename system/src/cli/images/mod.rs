@@ -9,6 +9,7 @@ pub(super) mod inbox;
 pub(super) mod inspect;
 pub(super) mod list;
 pub(super) mod queue;
+pub(super) mod reopen;
 pub(super) mod repair;
 pub(super) mod request;
 pub(super) mod restore;

@@ -1,26 +1,28 @@
 //! `veil directory`: backs up and restores the directory.
 
-use std::{
-    io::{BufWriter, IntoInnerError, Write},
-    path::PathBuf,
-};
+use std::{io::Write as _, path::PathBuf, time::Duration};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::json;
+use veil_client::Client;
 use veil_directory::extension::dump::FullDump;
 use veil_env::files::Readers;
-use veil_user::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_dump};
+use veil_user::{Dumped, LoadError, Loaded, dump_directory, load_dump};
 
 use crate::cli::{
-    ClusterArgs, complain, read_file,
+    ClusterArgs,
+    args::old_views::OldViewsArgs,
+    read_file,
     terminal::{
         escape::{in_json, shown},
         output::{ForceArgs, Output, STANDARD},
-        print::{Unprinted, put_with},
+        print::put_with,
     },
 };
 
+/// How often the directory is read if it changes meanwhile.
+const ATTEMPTS: usize = 3;
 /// Maximum size of a dump, bytes: 4 GiB.
 pub(crate) const DUMP_LIMIT: u64 = 4 << 30;
 
@@ -40,9 +42,8 @@ pub(crate) struct DirectoryArgs {
 enum DirectoryCommand {
     /// Write the directory to a file, or to standard output.
     ///
-    /// The directory is read page by page. If it changes meanwhile, the file is marked as inconsistent: it
-    /// may contain an image but not its owner, and cannot be loaded then. Repeat the dump when there is less
-    /// traffic.
+    /// The directory is read page by page. If it changes meanwhile so that the records do not fit together, it
+    /// is read again. A dump that could not be loaded is not written.
     Dump(DumpArgs),
     /// Restore a dump into a directory without users, groups and images.
     ///
@@ -70,6 +71,8 @@ struct LoadArgs {
     #[arg(long)]
     resume: bool,
     #[command(flatten)]
+    views: OldViewsArgs,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -83,39 +86,43 @@ pub(crate) async fn run(args: DirectoryArgs) -> anyhow::Result<()> {
 async fn dump(DumpArgs { output, force, cluster }: DumpArgs) -> anyhow::Result<()> {
     let Some(path) = output.filter(|path| path.as_os_str() != STANDARD) else {
         put_with(|_| Ok(()))?;
-        let client = cluster.client()?;
-        let mut out = BufWriter::new(std::io::stdout());
-        let dumped = dump_directory(&client, &mut out, cluster.timeout).await;
-        let dumped = dumped.map_err(|error| match error {
-            DumpError::Write(error) => Unprinted::from(error).into(),
-            error => anyhow::Error::new(error),
-        })?;
-        out.flush().map_err(Unprinted::from)?;
-        warn_if_torn(&dumped);
-        return Ok(());
+        let (bytes, _) = loadable_dump(&cluster.client()?, cluster.timeout).await?;
+        return Ok(put_with(|out| out.write_all(&bytes))?);
     };
     let name = || shown(&path);
     // The file gets its name when it is complete.
-    let output = Output::prepare(&path, force.existing(), Readers::Owner, 0)?;
-    let client = cluster.client()?;
-    let mut out = BufWriter::new(output);
-    let dumped = dump_directory(&client, &mut out, cluster.timeout).await.with_context(name)?;
-    let output = out.into_inner().map_err(IntoInnerError::into_error).with_context(name)?;
+    let mut output = Output::prepare(&path, force.existing(), Readers::Owner, 0)?;
+    let (bytes, dumped) = loadable_dump(&cluster.client()?, cluster.timeout).await.with_context(name)?;
+    output.write_all(&bytes).with_context(name)?;
     output.finish()?;
-    warn_if_torn(&dumped);
     cluster.done(
         format_args!("{} records in {}", dumped.records, name()),
         json!({ "file": in_json(&path), "records": dumped.records, "consistent": dumped.consistent }),
     )
 }
 
-fn warn_if_torn(dumped: &Dumped) {
-    if !dumped.consistent {
-        complain("the directory was changed while it was read: the dump may be inconsistent");
+/// Reads the directory until its records fit together.
+pub(crate) async fn loadable_dump(client: &Client, timeout: Duration) -> anyhow::Result<(Vec<u8>, Dumped)> {
+    let mut attempt = 1;
+    loop {
+        let mut bytes = Vec::new();
+        let dumped = dump_directory(client, &mut bytes, timeout).await?;
+        if dumped.consistent {
+            return Ok((bytes, dumped));
+        }
+        let mut directory = FullDump::parse(&bytes)?;
+        directory.base.fit_limits();
+        match directory.into_portions() {
+            Ok(_) => return Ok((bytes, dumped)),
+            Err(_) if attempt < ATTEMPTS => attempt += 1,
+            Err(refusal) => {
+                return Err(refusal).context("the records are inconsistent: try again with less traffic");
+            }
+        }
     }
 }
 
-async fn load(LoadArgs { file, resume, cluster }: LoadArgs) -> anyhow::Result<()> {
+async fn load(LoadArgs { file, resume, views, cluster }: LoadArgs) -> anyhow::Result<()> {
     let name = || shown(&file);
     let mut json = read_file(&file, DUMP_LIMIT)?;
     // Only a dump that an editor or PowerShell has saved needs a second copy.
@@ -124,16 +131,18 @@ async fn load(LoadArgs { file, resume, cluster }: LoadArgs) -> anyhow::Result<()
     }
     let backup = FullDump::parse(&json).with_context(name)?;
     drop(json);
-    let loaded = load_dump(&cluster.client()?, backup, resume, cluster.timeout).await;
+    let loaded = load_dump(&cluster.client()?, backup, resume, views.chosen(), cluster.timeout).await;
     let Loaded { records, restored } = match loaded {
         Err(LoadError::NotEmpty { what }) => anyhow::bail!(
             "the directory already has {what}: load a dump into an empty one, or continue with --resume"
         ),
+        Err(error @ LoadError::CannotHold(_)) => anyhow::bail!("{error}, or load it with --keep-views"),
         Err(error @ (LoadError::Inconsistent(_) | LoadError::Keys(_))) => {
             return Err(error).with_context(name);
         }
         loaded => loaded?,
     };
-    let text = format!("{restored} of {records} records restored; the others already existed");
+    let text =
+        format!("{restored} of {records} records restored; the others already existed\n{}", views.outcome());
     cluster.done(text, json!({ "records": records, "restored": restored }))
 }

@@ -10,7 +10,8 @@ use crate::cli::{args::session::UserArgs, images::queue::or_queue, say, say_json
 
 /// Block a user.
 ///
-/// They can no longer ask you for views or grant you anything, and are told so when they try. What they have
+/// They can no longer open your photos, not even through a group. They cannot ask you for views or grant you anything,
+/// and are told so when they try. What they have
 /// granted you is not in your list, and their notices are not in your inbox, until you unblock them.
 #[derive(Debug, Args)]
 pub(crate) struct BlockArgs {
@@ -30,7 +31,7 @@ pub(crate) async fn block(BlockArgs { blocked, who }: BlockArgs) -> anyhow::Resu
     who.cluster.confirm(format_args!("{blocked} is blocked"), json, &remaining)
 }
 
-/// Unblock a user.
+/// Unblock a user. The views that they had left work again.
 #[derive(Debug, Args)]
 pub(crate) struct UnblockArgs {
     /// The user to unblock.
@@ -41,11 +42,11 @@ pub(crate) struct UnblockArgs {
 
 pub(crate) async fn unblock(UnblockArgs { blocked, who }: UnblockArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
-    let unblock = Unblock { user: me.user, blocked: blocked.clone() };
+    let unblock = Unblock { user: me.user.clone(), blocked: blocked.clone() };
     me.client.unblock_user(unblock).deadline(who.cluster.deadline()).await?;
     let json = json!({ "user": blocked.as_str(), "blocked": false });
-    who.cluster.done(format_args!("{blocked} is not blocked"), json)?;
-    Ok(())
+    let remaining = me.remaining_of_all(None, Focus::Member(blocked.clone())).await;
+    who.cluster.confirm(format_args!("{blocked} is not blocked"), json, &remaining)
 }
 
 /// List the users that you have blocked.

@@ -8,6 +8,8 @@ use veil::{
     user::{LoadError, Loaded, dump_directory, load_directory},
 };
 
+use veil_directory::extension::hold::OldViews;
+
 use super::{
     harness::{Cluster, TIMEOUT, join, name, soon},
     photo,
@@ -23,9 +25,9 @@ async fn a_backup_holds_everything_and_is_loaded_only_where_nothing_is() {
     let dumped = dump_directory(&client, &mut file, TIMEOUT).await.unwrap();
     let backup = Backup::parse(&file).unwrap();
     assert_eq!((backup.users.len(), backup.images.len()), (1, 1));
-    let refused = load_directory(&client, backup.clone(), false, TIMEOUT).await;
+    let refused = load_directory(&client, backup.clone(), false, OldViews::Keep, TIMEOUT).await;
     assert!(matches!(refused, Err(LoadError::NotEmpty { what: "users" })), "{refused:?}");
     // Everything is there already.
-    let loaded = load_directory(&client, backup, true, TIMEOUT).await.unwrap();
+    let loaded = load_directory(&client, backup, true, OldViews::Keep, TIMEOUT).await.unwrap();
     assert_eq!(loaded, Loaded { records: dumped.records as usize, restored: 0 });
 }

@@ -19,12 +19,13 @@ fn documented(heading: &str) -> String {
 
 /// Runs a script beside a cluster in the folder `cluster`. Cy has joined it, has nothing but a key, and has shared a photo
 /// with dora. `stop` ends the nodes, and `init DIR` makes another cluster at their addresses.
-fn with_a_cluster(script: &str) -> Ended {
+pub(super) fn with_a_cluster(script: &str) -> Ended {
     let port: u16 = test_support::ports::reserve().parse().unwrap();
     let moved = (0..3).map(|n| format!("s/:710{0}/:{1}/; s/:720{0}/:{2}/;", n + 1, port + n, port + 100 + n));
     let moved: String = moved.collect();
     let script = format!(
         r#"set -eu
+        nodes=127.0.0.1:{port}
         stop() {{ kill $(jobs -p); wait; }}
         trap 'test -z "$(jobs -p)" || stop' EXIT
         init() {{ veil cluster init "$1" && sed -i '{moved}' "$1"/n?/node.toml; }}

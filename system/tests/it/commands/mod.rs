@@ -9,6 +9,7 @@ mod joining;
 mod model;
 mod names;
 mod open_files;
+mod operating;
 mod outputs;
 mod peers;
 pub mod photos;

@@ -107,6 +107,18 @@ impl Action {
 struct Photo {
     album: Name,
     views: BTreeMap<Name, u32>,
+    /// Those whose last grant was a revocation.
+    revoked: BTreeSet<Name>,
+}
+
+impl Photo {
+    fn set(&mut self, whom: Name, views: u32) {
+        self.views.insert(whom, views);
+        match views {
+            0 => self.revoked.insert(whom),
+            _ => self.revoked.remove(whom),
+        };
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -118,7 +130,7 @@ struct Model {
 impl Model {
     /// Whose views a viewer would use.
     fn pays(&self, photo: usize, viewer: Name) -> Option<Name> {
-        let views = &self.photos.get(&photo)?.views;
+        let views = &self.photos.get(&photo).filter(|photo| !photo.revoked.contains(viewer))?.views;
         let mut names = [viewer].into_iter().chain(self.members.contains(viewer).then_some(GROUP));
         names.find(|name| views.get(name).is_some_and(|left| *left > 0))
     }
@@ -154,6 +166,8 @@ struct Trial {
     /// Anna's home folders. She uses the first.
     devices: Vec<String>,
     locked_out: Vec<String>,
+    /// A restore may then wait for a device that never catches up.
+    has_lost_a_device: bool,
     /// Each with the device that has made it.
     promises: BTreeMap<Promise, String>,
 }
@@ -181,6 +195,7 @@ impl Trial {
             ids: Vec::new(),
             devices: vec![DESKTOP.to_owned()],
             locked_out: Vec::new(),
+            has_lost_a_device: false,
             promises: BTreeMap::new(),
         };
         // Three nodes, because a single one raises its cluster version at once, which hides races in a restore.
@@ -270,8 +285,11 @@ impl Trial {
     }
 
     fn set_views(&mut self, photo: usize, whom: Name, views: u32) {
-        if views > 0 || self.model.photo(photo).views.contains_key(whom) {
-            self.model.photo(photo).views.insert(whom, views);
+        if views > 0
+            || self.model.photo(photo).views.contains_key(whom)
+            || self.model.pays(photo, whom).is_some()
+        {
+            self.model.photo(photo).set(whom, views);
             self.promise(Promise::Revoked(photo, whom), views == 0);
         }
     }
@@ -297,7 +315,9 @@ impl Trial {
                 ));
                 let own = self.listed(&self.devices[0]);
                 self.ids.push(own.into_keys().find(|id| !self.ids.contains(id)).unwrap());
-                self.model.photos.insert(photo, Photo { album, views: [(whom, 2)].into() });
+                self.model
+                    .photos
+                    .insert(photo, Photo { album, views: [(whom, 2)].into(), revoked: BTreeSet::new() });
                 self.promise(Promise::Exists(photo), true);
             }
             Action::SealAgain { photo, whom } if had(&photo, whom) => {
@@ -370,7 +390,12 @@ impl Trial {
     }
 
     fn view(&mut self, photo: usize, viewer: Name) {
-        let ended = self.run(viewer, &format!("view p{photo}.sealed.png -o opened --force"));
+        let view = || self.run(viewer, &format!("view p{photo}.sealed.png -o opened --force"));
+        let mut ended = view();
+        if self.has_lost_a_device && ended.err.contains("stays closed") {
+            self.anna("reopen");
+            ended = view();
+        }
         let pays = self.model.pays(photo, viewer);
         assert_eq!(ended.code == Some(0), pays.is_some(), "{ended:?}");
         if let Some(name) = pays {
@@ -388,6 +413,7 @@ impl Trial {
             // Its journal is lost with it.
             self.promises.retain(|_, device| *device != laptop);
             self.locked_out.push(laptop);
+            self.has_lost_a_device = true;
             self.assert_locked_out();
         } else {
             self.done(&laptop, &format!("join {} --as home", self.anna("pair")["code"].as_str().unwrap()));
@@ -463,6 +489,18 @@ impl Trial {
         }
         self.assert_locked_out();
         assert_eq!(self.broken_promise(), None, "{:?}", self.model);
+        self.repeat_silent_revocations();
+    }
+
+    /// A device also repeats the revocations that take no views away, and does not mention them.
+    fn repeat_silent_revocations(&mut self) {
+        for promise in self.promises.keys() {
+            if let Promise::Revoked(photo, whom) = promise
+                && let Some(photo) = self.model.photos.get_mut(photo)
+            {
+                photo.revoked.insert(whom);
+            }
+        }
     }
 
     fn broken_promise(&self) -> Option<&Promise> {
@@ -499,14 +537,16 @@ impl Trial {
             self.model.photos.remove(&photo);
         } else if heading.contains("registered again") {
             let album = ALBUMS.into_iter().find(|album| item.starts_with(album)).unwrap();
-            self.model.photos.insert(photo, Photo { album, views: BTreeMap::new() });
+            self.model
+                .photos
+                .insert(photo, Photo { album, views: BTreeMap::new(), revoked: BTreeSet::new() });
         } else if let Some(album) =
             ALBUMS.into_iter().find(|album| heading.contains(&format!("moved to {album}")))
         {
             self.model.photo(photo).album = album;
         } else if heading.contains("taken back") || heading.contains("lowered to") {
             let views = heading.split(' ').find_map(|word| word.parse().ok()).unwrap_or(0);
-            self.model.photo(photo).views.insert(whom, views);
+            self.model.photo(photo).set(whom, views);
         }
     }
 

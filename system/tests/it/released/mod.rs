@@ -123,7 +123,7 @@ impl Release {
     /// Restores a backup as the cluster `restored`, which should have the directory of this dump.
     fn restore(&self, backup: &str, dump: &str) {
         let output = Command::new(env!("CARGO_BIN_EXE_veil"))
-            .args(["cluster", "restore", backup, "restored"])
+            .args(["cluster", "restore", backup, "restored", "--keep-views"])
             .env_clear()
             .current_dir(self.at(""))
             .output()

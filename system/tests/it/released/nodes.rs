@@ -16,6 +16,8 @@ use veil::{
     wire::tls::{AuthorityCertificate, Certificate, NodeTls},
 };
 
+use veil_directory::extension::hold::OldViews;
+
 use super::{Cluster, FIRST, Release, TIMEOUT, releases};
 
 /// Opens the sealed lake, and returns how many views are left.
@@ -74,7 +76,9 @@ async fn a_dump_loads_whole_and_its_users_log_in() {
         let mut cluster = release.cluster("three");
         (1..=3).for_each(|id| fs::remove_dir_all(cluster.data(id)).unwrap());
         cluster.start(&[1, 2, 3]).await;
-        load_directory(&cluster.client, cluster.released_dump(), false, TIMEOUT).await.unwrap();
+        load_directory(&cluster.client, cluster.released_dump(), false, OldViews::Keep, TIMEOUT)
+            .await
+            .unwrap();
         cluster.assert_as_dumped().await;
         let (anna, ben) = ("anna".parse().unwrap(), "ben".parse().unwrap());
         let password = Credential::Password(Password::try_from("correct horse".to_owned()).unwrap());

@@ -9,8 +9,8 @@ use crate::{
     at_most,
 };
 
-/// Blocks a user, who can then no longer ask for views or grant anything new. Earlier grants and notices are hidden.
-/// Any user may do this.
+/// Blocks a user, who can then no longer ask for views or grant anything new. Their earlier grants and notices are hidden.
+/// From cluster version 6 on, they cannot view the user's images either. Any user may do this.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields speak for themselves")]
 pub struct Block {
@@ -50,7 +50,7 @@ impl Execute for Block {
     }
 }
 
-/// Unblocks a user. Earlier grants are shown again.
+/// Unblocks a user. Earlier grants are shown again, and work again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields speak for themselves")]
 pub struct Unblock {

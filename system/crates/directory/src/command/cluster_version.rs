@@ -21,6 +21,9 @@ impl Execute for RaiseClusterVersion {
     }
 
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+        if (4..6).contains(&directory.cluster_version) && self.to >= 6 {
+            directory.assume_deletions();
+        }
         directory.cluster_version = directory.cluster_version.max(self.to);
         Ok(Effect::Done)
     }

@@ -64,6 +64,7 @@ impl Execute for Withdraw {
         directory.forget_views(id, &owner);
         directory.index.remove_image(id, &image);
         directory.forget_past(id, &image);
+        directory.note_deletion(image.key.under);
         directory.keep_album_requests(&[(id, image.clone())]);
         // There may be many requests. Their users are notified as the requests are deleted.
         if directory.asks_for(&owner, id).next().is_some() {

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use veil_crypto::ContentKey;
 use veil_types::{
-    GroupName, ImageId, RequestId, UserName,
+    ImageId, RequestId, UserName,
     mutant::{Mutant, is_planted},
 };
 
@@ -11,6 +11,7 @@ use super::Execute;
 use crate::{
     Applied, Directory, Effect, Permission, Refusal, UserRequest,
     model::ended_grant::{Ending, Grantee},
+    state::holds::held,
 };
 
 /// Uses one view of the viewer's grant, or of a grant of one of their groups, and releases the content key. The owner
@@ -46,31 +47,30 @@ impl Execute for OpenView {
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
         let OpenView { viewer, image: id } = self;
         let viewer = directory.known_name(&viewer)?;
-        let image =
-            directory.images.get_mut(&id).map(Arc::make_mut).ok_or(Refusal::UnknownImage { image: id })?;
+        let image = directory.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
         if image.owner == viewer {
             let (key, revision) = (image.key.clone(), image.revision);
             return Ok(Effect::Opened { image: id, key, views_left: None, revision });
         }
-        let index = &directory.index;
-        // The viewer's own views are used first, then those of their groups, in the order of the groups' names.
-        let own = image.grants.get(&viewer).is_some_and(|grant| grant.left > 0);
-        let theirs = |group: &GroupName| index.is_member(&viewer, group);
-        let group = match own {
-            true => None,
-            false => image.group_grants.iter().find(|(group, grant)| grant.left > 0 && theirs(group)),
+        match directory.views_left(id, image, &viewer) {
+            None => return Err(Refusal::NoGrant { image: id, viewer }),
+            Some(0) => return Err(Refusal::QuotaUsedUp { image: id, viewer }),
+            Some(_) => {}
+        }
+        let group = match directory.grant_to_use(id, image, &viewer).ok_or_else(|| held(&image.owner))? {
+            Grantee::User(_) => None,
+            Grantee::Group(group) => Some(group),
         };
-        let group = group.map(|(group, _)| group.clone());
+        let image =
+            directory.images.get_mut(&id).map(Arc::make_mut).ok_or(Refusal::UnknownImage { image: id })?;
+        let index = &directory.index;
         let grant = match &group {
             Some(group) => image.group_grants.get_mut(group),
             None => image.grants.get_mut(&viewer),
         };
         let kept = u32::from(is_planted(Mutant::RefusedLastView));
         let Some(grant) = grant.filter(|grant| grant.left > kept) else {
-            return Err(match index.views_left(image, &viewer) {
-                Some(_) => Refusal::QuotaUsedUp { image: id, viewer },
-                None => Refusal::NoGrant { image: id, viewer },
-            });
+            return Err(Refusal::QuotaUsedUp { image: id, viewer });
         };
         if !is_planted(Mutant::FreeView) || image.revision % 8 != 7 {
             grant.left -= 1;

@@ -196,6 +196,9 @@ impl Directory {
         self.make_room(&image, Usage::of_image(&image), request)?;
         self.work.touch(1 + image.grants.len() + image.group_grants.len());
         self.index.add_image(id, &image);
+        if self.holds.contains_key(&image.owner) {
+            image.all_grants().for_each(|(grantee, _)| self.renew_grant(&image.owner, id, grantee));
+        }
         self.images.insert(id, Arc::new(image));
         Ok(Effect::Recorded { key, owner_key })
     }
@@ -209,6 +212,7 @@ impl Directory {
         let grants = grants.into_iter().map(|(viewer, left)| {
             let viewer = self.known_name(&viewer)?;
             at_most("views of a grant", u64::from(left), u64::from(MAX_VIEWS))?;
+            self.not_shut_out(owner, &viewer)?;
             self.may_grant(owner, &viewer)?;
             Ok((viewer, Grant { left, used: 0 }))
         });

@@ -10,7 +10,8 @@ use crate::{
     UserRequest, at_most, model::ended_grant::Grantee,
 };
 
-/// Sets the number of views that a user has left; 0 revokes the grant, and is refused if the user has none. Only the owner
+/// Sets the number of views that a user has left; 0 revokes the grant, and is refused if the user has none. From cluster
+/// version 6 on, 0 also keeps the user from the views of their groups. Only the owner
 /// of the image may do this. The user is notified if the number changes. A number above 0 also answers an open request
 /// for views, and then the user is always notified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ impl Execute for SetGrant {
         directory.known_user(viewer)?;
         let image = directory.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
         // A grant of 0 views would let the user read the title and description.
-        if views == 0 && image.grants.get(viewer).is_none() {
+        if views == 0 && !directory.is_revocable(image, viewer) {
             return Err(Refusal::NoGrant { image: id, viewer: viewer.clone() });
         }
         directory.grant_and_tell_change(self)
@@ -100,12 +101,21 @@ impl Directory {
         let image = self.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
         let owner = image.owner.clone();
         let before = image.grants.get(&viewer).map_or(0, |grant| grant.left);
+        if views > before {
+            self.not_shut_out(&owner, &viewer)?;
+        }
+        let loses_group_views = views == 0
+            && self.cluster_version >= 6
+            && self.views_left(id, image, &viewer).is_some_and(|left| left > 0);
         let used = match image.grants.get(&viewer) {
             Some(grant) => grant.used,
             None => {
                 at_most("number of grants", image.grants.len() as u64 + 1, MAX_GRANTS as u64)?;
-                self.may_grant(&owner, &viewer)?;
-                self.room_for(&owner, Usage::of_grant())?;
+                // Neither the viewer nor a quota can prevent a revocation.
+                if views > 0 || !self.is_revocable(image, &viewer) {
+                    self.may_grant(&owner, &viewer)?;
+                    self.room_for(&owner, Usage::of_grant())?;
+                }
                 self.index.add_grant(&owner, &viewer, id);
                 0
             }
@@ -121,9 +131,9 @@ impl Directory {
         }
         image.revision += 1;
         let revision = image.revision;
-        self.note_views(&owner, id, Grantee::User(viewer.clone()), views);
+        self.note_views(&owner, id, Grantee::User(viewer.clone()), left);
         let answered = views > 0 && self.settle_ask(&owner, id, &viewer);
-        let is_news = answered || views != before;
+        let is_news = answered || views != before || loses_group_views;
         Ok(Given { image: id, owner, viewer, views_left: views, revision, is_news })
     }
 

@@ -57,7 +57,9 @@ impl Question for GrantStates {
 
 impl Directory {
     pub(crate) fn grant_states(&self, user: &UserName, id: ImageId) -> Vec<GrantState> {
-        let Some(image) = self.image(id) else { return Vec::new() };
+        let Some(image) = self.image(id).filter(|image| !self.is_shut_out(&image.owner, user)) else {
+            return Vec::new();
+        };
         let visible = image.all_grants().filter(|(grantee, _)| match grantee {
             Grantee::Group(group) if self.group(group).is_none() => false,
             _ => image.owner == *user || self.covers(grantee, user),
@@ -67,6 +69,54 @@ impl Directory {
             GrantState { grantee, grant, ending }
         };
         visible.map(state).collect()
+    }
+}
+
+/// Asks what keeps users from views that the grants of an owner's images have left.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Closures {
+    /// The user who asks.
+    pub owner: UserName,
+    /// Unknown images and those of others are ignored.
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_IMAGES_ASKED>")]
+    pub images: Vec<ImageId>,
+}
+
+/// The reply to [`Closures`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Closed {
+    /// The users whom the owner has blocked.
+    pub blocked: Vec<UserName>,
+    /// The users from whom an image was taken back.
+    pub revoked: Vec<(ImageId, UserName)>,
+    /// The images that have a grant with views left which a restore [holds](super::hold).
+    pub held: BTreeSet<ImageId>,
+}
+
+impl UserRequest for Closures {
+    const NAME: &'static str = "closures";
+    type Reply = Closed;
+}
+
+impl Question for Closures {
+    fn permission(&self) -> Permission<'_> {
+        Permission::User(&self.owner)
+    }
+
+    fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
+        let mut closed = Closed { blocked: directory.blocked(&self.owner), ..Closed::default() };
+        for id in self.images.into_iter().filter(|id| directory.owner(&self.owner, *id).is_ok()) {
+            for GrantState { grantee, grant, ending } in directory.grant_states(&self.owner, id) {
+                match grantee {
+                    Grantee::User(user) if ending == Some(Ending::Revoked) => closed.revoked.push((id, user)),
+                    _ if grant.left > 0 && directory.is_held(&self.owner, id, grantee.clone()) => {
+                        closed.held.insert(id);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Ok(closed)
     }
 }
 

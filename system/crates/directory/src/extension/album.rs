@@ -206,7 +206,11 @@ impl Directory {
             }
             let owner = owner.clone();
             let is_news = match grantee.clone() {
-                _ if views == 0 && self.image(image).and_then(|it| it.grant_of(&grantee)).is_none() => false,
+                Grantee::User(viewer)
+                    if views == 0 && !self.image(image).is_some_and(|it| self.is_revocable(it, &viewer)) =>
+                {
+                    false
+                }
                 Grantee::Group(group) if views == 0 && self.group(&group).is_none() => false,
                 Grantee::Group(group) => {
                     self.give_group_views(&SetGroupGrant { owner, image, group, views })?.1

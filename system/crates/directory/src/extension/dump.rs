@@ -134,10 +134,6 @@ impl Directory {
         page.records
     }
 
-    fn loading(&self) -> Option<Restored> {
-        self.restores.get_min().copied().filter(|restored| restored.at_ms == 0)
-    }
-
     /// Adds a record, and returns whether it is new. The quotas of single users do not apply.
     fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
         Ok(match record {

@@ -9,7 +9,9 @@ pub mod batch;
 pub mod device;
 pub mod dump;
 mod encoding;
+pub mod hold;
 pub mod lock_out;
+pub mod old_keys;
 pub mod receipt;
 pub mod recovery;
 pub mod rollback;
@@ -189,6 +191,10 @@ commands! {
     rollback::RevokeViews since 4,
     second_copies::StopKeeping since 5,
     second_copies::RecordBackup since 5,
+    hold::HoldViews since 6,
+    hold::ReleaseViews since 6,
+    hold::RepeatGrants since 6,
+    old_keys::RetireKey since 6,
 }
 
 questions! {
@@ -206,4 +212,7 @@ questions! {
     rollback::NextCheckpoint since 4,
     second_copies::KeptOwners since 5,
     second_copies::InBackup since 5,
+    hold::AwaitedDevices since 6,
+    old_keys::KeyUse since 6,
+    access::Closures since 6,
 }

@@ -8,12 +8,14 @@ use veil_crypto::identity::ClusterKeys;
 use veil_types::{ImageId, RequestId, codec::untrusted};
 
 use super::{
-    AnyAction, LogEntry,
+    AnyAction, ExtensionCommand, LogEntry,
     album::{Grantee, Share},
     dump::{ExtensionRecord, RestoreExtensions, Restored},
+    hold::{HoldViews, OldViews},
 };
 use crate::{
-    Actor, Applied, Directory, Effect, EndSessions, MAX_RECORDS, Permission, REQUEST_WINDOW_MS, UserRequest,
+    Actor, Applied, CLUSTER_VERSIONS, Directory, Effect, EndSessions, MAX_RECORDS, Permission,
+    REQUEST_WINDOW_MS, RaiseClusterVersion, Refusal, UserRequest,
     command::Execute,
     question::{Context, Question, QuestionError},
 };
@@ -71,7 +73,7 @@ impl Question for NextCheckpoint {
     }
 }
 
-/// Records a rollback, once, and ends all sessions. The leader checks the proof first.
+/// Records a rollback, once, holds all views, and ends all sessions. The leader checks the proof first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordRollback {
     /// A checkpoint of the history that was lost.
@@ -91,6 +93,9 @@ impl Execute for RecordRollback {
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
         if let Some(loss) = directory.unrecorded_loss(self.proof.clock_ms, directory.clock_ms) {
             directory.restores.insert(loss);
+            if directory.cluster_version >= 6 {
+                directory.hold_views();
+            }
             for session in Vec::from_iter(directory.sessions.keys().copied()) {
                 directory.forget_session(session);
             }
@@ -167,16 +172,27 @@ impl Directory {
     }
 
     /// The log entries that record the loss of all changes between this state and `now_ms`, for an operator who knows of
-    /// it. They leave the clock as it is. There are none if the directory would refuse one, as it does below cluster version 3,
-    /// or below 4 if it `revokes_views`.
+    /// it. They leave the clock as it is. Unless the views are kept, they raise the cluster version, so this node must be the
+    /// only member.
+    ///
+    /// # Errors
+    /// If the directory would refuse one of them.
     #[doc(hidden)]
-    pub fn rollback_entries(&self, now_ms: u64, revokes_views: bool) -> Vec<LogEntry> {
+    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
         let at_ms = self.clock_ms;
         let loss = ExtensionRecord::Restored(Restored { taken_ms: at_ms, at_ms: now_ms.max(at_ms) });
         let record = AnyAction::Extension(RestoreExtensions { records: vec![loss] }.into());
-        let revocations = RevokeViews::of(self.images.keys().copied().filter(|_| revokes_views));
-        let revocations =
-            revocations.into_iter().map(|one| (Actor::Operator, AnyAction::Extension(one.into())));
+        let raise = RaiseClusterVersion { to: CLUSTER_VERSIONS.newest };
+        let raise = (views != OldViews::Keep && self.cluster_version < raise.to)
+            .then(|| (Actor::Node, AnyAction::Base(raise.into())));
+        let closing: Vec<ExtensionCommand> = match views {
+            OldViews::Hold => vec![HoldViews.into()],
+            OldViews::Keep => Vec::new(),
+            OldViews::Revoke => {
+                RevokeViews::of(self.images.keys().copied()).into_iter().map(Into::into).collect()
+            }
+        };
+        let closing = closing.into_iter().map(|one| (Actor::Operator, AnyAction::Extension(one)));
         let logouts = self.users.keys().filter_map(|user| {
             let (session, _) = self.sessions_of(user).find(|(_, session)| session.lives_at(at_ms))?;
             Some((
@@ -190,13 +206,13 @@ impl Directory {
             actor,
             action,
         };
-        let actions = [(Actor::Operator, record)].into_iter().chain(revocations).chain(logouts);
+        let actions = raise.into_iter().chain([(Actor::Operator, record)]).chain(closing).chain(logouts);
         let entries = Vec::from_iter(actions.zip(u128::from(now_ms) << 32..).map(entry));
         let mut trial = self.clone();
-        let are_accepted = entries.iter().all(|entry| {
-            entry.action.required_version() <= self.cluster_version
-                && trial.apply_entry(entry.clone()).is_ok()
-        });
-        if are_accepted { entries } else { Vec::new() }
+        for entry in &entries {
+            trial.require_version(entry.action.required_version())?;
+            trial.apply_entry(entry.clone())?;
+        }
+        Ok(entries)
     }
 }

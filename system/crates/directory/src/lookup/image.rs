@@ -117,6 +117,15 @@ impl Directory {
         self.wrapping_key == number || self.images.values().any(|image| image.key.under == number)
     }
 
+    /// One content key for each key-encryption key that wraps any.
+    pub fn key_samples(&self) -> Vec<(ImageId, WrappedKey)> {
+        let mut samples = BTreeMap::new();
+        for (id, image) in &self.images {
+            samples.entry(image.key.under).or_insert_with(|| (*id, image.key.clone()));
+        }
+        samples.into_values().collect()
+    }
+
     /// The wrapped content key of an image.
     pub fn wrapped_key(&self, image: ImageId) -> Option<WrappedKey> {
         self.images.get(&image).map(|image| image.key.clone())

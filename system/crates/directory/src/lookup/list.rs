@@ -63,7 +63,7 @@ enum Source {
 
 impl Directory {
     /// Lists the images that `user` owns, was granted, or may view through a group, after `after`; at most
-    /// [`PAGE_LIMIT`]. Images of blocked users are left out.
+    /// [`PAGE_LIMIT`]. Images of blocked users, and of those who have blocked `user`, are left out.
     pub fn list(&self, user: &UserName, after: Option<ListCursor>, limit: usize) -> ListPage {
         let limit = limit.min(PAGE_LIMIT);
         let mut page = ListPage::default();
@@ -85,9 +85,9 @@ impl Directory {
                 looked_at += 1;
                 page.next = Some(ListCursor { strangers, image: id });
                 let Some(image) = self.images.get(&id) else { continue };
-                if self.source(user, image, &mut owners) == wanted {
+                if self.source(user, image, &mut owners) == wanted && !self.is_shut_out(&image.owner, user) {
                     let own = image.owner == *user;
-                    let left = || self.index.views_left(image, user).unwrap_or_default();
+                    let left = || self.views_left(id, image, user).unwrap_or_default();
                     let mut line = Listing::new(id, image, (!own).then(left));
                     if line.views_left == Some(0)
                         && let Some(known) = self.about_for(user, id, image)

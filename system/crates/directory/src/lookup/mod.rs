@@ -85,11 +85,17 @@ impl Directory {
     }
 
     /// Lists the images of which a group has views left, after `after`, sorted by id; at most [`PAGE_LIMIT`]. Includes
-    /// the number of views left.
-    pub fn group_images(&self, group: &GroupName, after: Option<ImageId>, limit: usize) -> Vec<Listing> {
+    /// the number of views left. Those that `member` is barred from are left out.
+    pub fn group_images(
+        &self,
+        member: &UserName,
+        group: &GroupName,
+        after: Option<ImageId>,
+        limit: usize,
+    ) -> Vec<Listing> {
         let Some(first) = next_id(after) else { return Vec::new() };
         let images = self.index.images_of_group(group, false, first).filter_map(|id| {
-            let image = self.images.get(&id)?;
+            let image = self.images.get(&id).filter(|image| !self.is_barred(id, &image.owner, member))?;
             Some(Listing::new(id, image, Some(image.group_grants.get(group)?.left)))
         });
         images.take(limit.min(PAGE_LIMIT)).collect()

@@ -9,7 +9,8 @@ use veil_types::VersionRange;
 /// 3. The first commands and questions of `extension`, and their sections.
 /// 4. Recovery records, undeleting, and the detection of rollbacks.
 /// 5. Keepers that leave, and the record of the last backup.
-pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 5 };
+/// 6. Revocations and blocks that also end views through groups, views that a restore holds, and the record of deletions.
+pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 6 };
 
 /// The cluster has a version that this program does not support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

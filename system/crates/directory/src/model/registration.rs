@@ -59,6 +59,11 @@ impl Default for RegistrationPolicy {
 }
 
 impl RegistrationPolicy {
+    /// The policy of a new cluster that other hosts can reach.
+    pub fn by_invitation() -> Self {
+        Self { mode: RegistrationMode::Invited, ..Self::default() }
+    }
+
     /// Checks that the values are within the limits.
     ///
     /// # Errors

@@ -122,6 +122,6 @@ impl Question for GroupImages {
     }
 
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
-        Ok(directory.group_images(&self.group, self.after, PAGE_LIMIT))
+        Ok(directory.group_images(&self.user, &self.group, self.after, PAGE_LIMIT))
     }
 }

@@ -170,7 +170,9 @@ impl Question for Ticket {
         let record = directory.image(image).ok_or(Refusal::UnknownImage { image })?;
         let ticket = seal::Ticket {
             image,
-            may_view: directory.viewer(&user, image).is_ok(),
+            may_view: record.owner == user
+                || (directory.viewer(&user, image).is_ok()
+                    && directory.grant_to_use(image, record, &user).is_some()),
             fetcher_key: directory.known_user(&user)?.key,
             fetcher: user,
             owner: record.owner.clone(),

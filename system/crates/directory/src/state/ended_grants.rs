@@ -24,11 +24,15 @@ impl Directory {
     pub(crate) fn note_views(&mut self, owner: &UserName, image: ImageId, grantee: Grantee, views: u32) {
         match views {
             0 => self.end_grant(image, grantee, Ending::Revoked),
-            _ => self.forget_ending(owner, image, grantee),
+            _ => {
+                self.forget_ending(owner, image, grantee.clone());
+                self.renew_grant(owner, image, grantee);
+            }
         }
     }
 
     pub(crate) fn forget_ending(&mut self, owner: &UserName, image: ImageId, grantee: Grantee) {
+        self.forget_renewal(owner, image, grantee.clone());
         if let Some(EndedGrant { known: Some(known), .. }) = self.ended_grants.remove(&(image, grantee)) {
             self.index.accounts.release(owner, Usage::of_about(&known));
         }
@@ -55,7 +59,7 @@ impl Directory {
         image: &'a Image,
     ) -> Option<&'a About> {
         let current = image.about.as_deref();
-        if image.owner == *user || self.index.views_left(image, user) != Some(0) {
+        if image.owner == *user || self.views_left(id, image, user) != Some(0) {
             return current;
         }
         let mut theirs = image.all_grants().filter(|(grantee, _)| self.covers(grantee, user));

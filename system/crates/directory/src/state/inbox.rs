@@ -66,6 +66,9 @@ impl Directory {
     ) {
         let Some(members) = self.groups.get(group).map(|group| group.members.clone()) else { return };
         for member in members.keys().filter(|member| *member != owner) {
+            if self.is_barred(image, owner, member) {
+                continue;
+            }
             let (owner, group) = (owner.clone(), group.clone());
             // This avoids a search for each member: they know the owner because they share a group. An owner who has
             // left the group can only revoke, and is treated as before.

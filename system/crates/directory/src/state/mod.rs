@@ -2,12 +2,15 @@
 
 mod albums;
 pub(crate) mod answers;
+mod barred;
 mod crowd;
+mod deletions;
 mod devices;
 mod ended_grants;
 mod forgotten;
 mod gather;
 mod groups;
+pub(crate) mod holds;
 mod inbox;
 mod index;
 mod quotas;
@@ -96,6 +99,10 @@ pub struct Directory {
     pub(crate) gaps: OrdSet<Restored>,
     /// The last backup. It is in no dump, so a restored directory knows of none.
     pub(crate) backed_up: Option<BackedUp>,
+    /// The owners whose photos are closed after a restore. They are in no dump: the next restore decides anew.
+    pub(crate) holds: OrdMap<UserName, holds::Hold>,
+    /// When a photo under each key-encryption key was last deleted, milliseconds since the Unix epoch. It is in no dump.
+    pub(crate) last_deletions: OrdMap<KeyNumber, u64>,
     /// The ids of albums, by owner and name.
     pub(crate) albums: OrdMap<(UserName, String), AlbumId>,
     pub(crate) ended_grants: OrdMap<(ImageId, Grantee), EndedGrant>,
@@ -139,6 +146,8 @@ impl Default for Directory {
             restores: OrdSet::new(),
             gaps: OrdSet::new(),
             backed_up: None,
+            holds: OrdMap::new(),
+            last_deletions: OrdMap::new(),
             albums: OrdMap::new(),
             ended_grants: OrdMap::new(),
             first_names: OrdMap::new(),
@@ -172,6 +181,11 @@ impl Directory {
     /// The number of the key-encryption key that wraps new content keys.
     pub fn wrapping_key(&self) -> KeyNumber {
         self.wrapping_key
+    }
+
+    /// Whether the cluster was just founded: it has its first version, no users and no registration policy.
+    pub fn is_new(&self) -> bool {
+        self.cluster_version == 1 && self.users.is_empty() && self.registration.is_none()
     }
 
     /// The number of records that the last command has touched; at most [`MAX_WORK`], except when operators restore

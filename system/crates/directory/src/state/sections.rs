@@ -168,6 +168,13 @@ sections! {
         |into, (user, key)| into.recovery_keys.insert(user, key);
     29 "gaps": Restored, |from| &from.gaps, |into, gap| into.gaps.insert(gap);
     30 "last backup": BackedUp, |from| from.backed_up.iter(), |into, last| into.backed_up = Some(last);
+    31 "holds": (UserName, Vec<DeviceId>), |from| from.holds.iter().map(|(owner, hold)| (owner, &hold.awaited)),
+        |into, (owner, awaited)| into.holds.entry(owner).or_default().awaited = awaited;
+    32 "renewed grants": (UserName, (ImageId, Grantee)),
+        |from| from.holds.iter().flat_map(|(owner, hold)| hold.renewed.iter().map(move |grant| (owner, grant))),
+        |into, (owner, (image, grantee))| into.renew_grant(&owner, image, grantee);
+    33 "last deletions": (KeyNumber, u64), |from| &from.last_deletions,
+        |into, (key, at_ms)| into.last_deletions.insert(key, at_ms);
 }
 
 /// Whether a planted bug leaves this section out.

@@ -15,9 +15,9 @@ use crate::extension::{
     rollback::{Checkpoint, NextCheckpoint, RecordRollback},
 };
 
-/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, the last backup, and the deduplication cache. Any
+/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, the last backup, holds, the times of deletions, and the deduplication cache. Any
 /// other section must survive, and `everything` must have an example of each, so new state fails here until it is dumped.
-const TRANSIENT: [u8; 6] = [4, 5, 13, 27, 29, 30];
+const TRANSIENT: [u8; 9] = [4, 5, 13, 27, 29, 30, 31, 32, 33];
 
 fn extensions(directory: &Directory) -> Vec<ExtensionRecord> {
     let mut records = Vec::new();
@@ -97,7 +97,12 @@ fn only_the_owner_gets_a_receipt_and_it_only_works_after_a_restore() {
     old.assert_sound();
 }
 
-fn ask<Q: question::Question>(fixture: &Fixture, secret: u8, now_ms: u64, question: Q) -> Q::Reply {
+pub(super) fn ask<Q: question::Question>(
+    fixture: &Fixture,
+    secret: u8,
+    now_ms: u64,
+    question: Q,
+) -> Q::Reply {
     let context = question::Context { applied: 0, now_ms, keys: ClusterKeys::from_secret([secret; 32]) };
     question.answer(&fixture.directory, &context).unwrap()
 }

@@ -145,10 +145,13 @@ fn the_views_of_a_group_are_for_all_its_members_together_after_their_own() {
     assert_eq!(record.group_grants[&group("choir")], Grant { left: 0, used: 2 });
     // Carl has no images left, and Ben's own grant is still in his list.
     assert_eq!((listed(&fixture, "ben"), listed(&fixture, "carl")), (Some(Some(0)), None));
-    assert_eq!(fixture.directory.group_images(&group("choir"), None, 10), []);
+    assert_eq!(fixture.directory.group_images(&name("anna"), &group("choir"), None, 10), []);
     // Setting the grant again does not reset the number of used views.
     fixture.grants_group("anna", image, "choir", 1).unwrap();
-    assert_eq!(fixture.directory.group_images(&group("choir"), None, 10)[0].views_left, Some(1));
+    assert_eq!(
+        fixture.directory.group_images(&name("anna"), &group("choir"), None, 10)[0].views_left,
+        Some(1)
+    );
     assert_eq!(
         fixture.directory.image(image).unwrap().group_grants[&group("choir")],
         Grant { left: 1, used: 2 }

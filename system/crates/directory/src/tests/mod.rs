@@ -14,6 +14,7 @@ mod albums;
 mod answers;
 mod backup;
 mod clock;
+mod closed;
 mod crowding;
 mod devices;
 mod dump;

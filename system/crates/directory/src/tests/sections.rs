@@ -9,6 +9,7 @@ use super::{
     *,
 };
 use crate::extension::dump::{ExtensionRecord, RestoreExtensions, Restored};
+use crate::extension::hold::HoldViews;
 use crate::extension::second_copies::{BackedUp, RecordBackup};
 
 /// Collects the records of each section.
@@ -58,6 +59,10 @@ const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29, 30],
+    &[
+        1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29, 30,
+        31, 32, 33,
+    ],
 ];
 
 fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
@@ -98,6 +103,13 @@ fn everything_at(version: u16) -> Directory {
         fixture
             .extends(Actor::Operator, RecordBackup(BackedUp { registered_ms: NOW, wrapping_key: 1 }))
             .unwrap();
+    }
+    if version >= 6 {
+        let deleted = fixture.image("dora", &[]);
+        fixture.withdraws("dora", deleted).unwrap();
+        fixture.does(grant("anna", image, "dora", 1)).unwrap();
+        fixture.extends(Actor::Operator, HoldViews).unwrap();
+        fixture.does(grant("anna", image, "dora", 2)).unwrap();
     }
     fixture.directory.clock_ms = NOW - 5_000;
     fixture.directory.advance_clock(NOW);

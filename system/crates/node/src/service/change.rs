@@ -5,10 +5,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 use veil_consensus::{ProposeError, WriteStage};
-use veil_crypto::{
-    ContentKey,
-    identity::{InvitationId, WrappedKey},
-};
+use veil_crypto::{ContentKey, identity::InvitationId};
 use veil_directory::{
     Action, Actor, Applied, Change, Effect, InvitedRegistration, OpenView, Permission, REQUEST_WINDOW_MS,
     Refusal,
@@ -89,8 +86,8 @@ impl ClientService {
         };
         match answer.map_err(refused)? {
             Effect::Registered => Ok(Reply::Registered),
-            Effect::Opened { image, key, views_left, revision } => {
-                let key = self.release(request, image, &key)?;
+            Effect::Opened { image, views_left, revision, .. } => {
+                let key = self.release(request, image)?;
                 Ok(Reply::Opened { key, views_left, revision })
             }
             Effect::Granted { views_left, revision } => Ok(Reply::Granted { views_left, revision }),
@@ -100,8 +97,8 @@ impl ClientService {
             Effect::Restored { count } => Ok(Reply::Restored { count }),
             Effect::ClockSet { was_ms, clock_ms } => Ok(Reply::ClockSet { was_ms, clock_ms }),
             Effect::Invited { expires_ms } => Ok(Reply::Invited { expires_ms }),
-            Effect::Recorded { key, owner_key } => {
-                let key = self.release(request, ImageId(request.0), &key)?;
+            Effect::Recorded { owner_key, .. } => {
+                let key = self.release(request, ImageId(request.0))?;
                 Ok(Reply::Recorded { key, owner_key })
             }
             // No change that clients can request has this effect.
@@ -151,18 +148,12 @@ impl ClientService {
         }
     }
 
-    /// The content key that the answer to a request contains.
-    fn release(
-        &self,
-        request: RequestId,
-        image: ImageId,
-        key: &WrappedKey,
-    ) -> Result<ContentKey, ServiceError> {
-        // The answer may be a remembered one, and the owner may have withdrawn the image since.
-        if self.consensus.directory().image(image).is_none() {
-            return Err(ServiceError::Declined(Refusal::AnsweredBefore { request }));
-        }
-        self.keys.get().ring().unwrap(image, key).map_err(|error| done_without_result(&error))
+    /// The content key that the answer to a request releases. The answer may be a remembered one: since then, the owner may have
+    /// withdrawn the image, or the operator dropped the key that wraps the answer's copy.
+    fn release(&self, request: RequestId, image: ImageId) -> Result<ContentKey, ServiceError> {
+        let key = self.consensus.directory().wrapped_key(image);
+        let key = key.ok_or(ServiceError::Declined(Refusal::AnsweredBefore { request }))?;
+        self.keys.get().ring().unwrap(image, &key).map_err(|error| done_without_result(&error))
     }
 
     /// Refuses a view if this node cannot release the key. Another node will lead soon, unless none can release it.

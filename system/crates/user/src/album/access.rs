@@ -10,7 +10,7 @@ use veil_client::ClientError;
 use veil_directory::{
     AnswerRequest, Refusal,
     extension::{
-        access::{Duplicates, GrantState, GrantStates, GroupViewers, MAX_IMAGES_ASKED},
+        access::{Closed, Closures, Duplicates, GrantState, GrantStates, GroupViewers, MAX_IMAGES_ASKED},
         album::Ending,
     },
 };
@@ -47,22 +47,65 @@ impl Route {
 
 /// Who can open some of an owner's photos, and through which grants.
 #[derive(Debug, Default)]
-pub struct Access(BTreeMap<UserOrGroup, Route>);
+pub struct Access {
+    routes: BTreeMap<UserOrGroup, Route>,
+    /// `None` before cluster version 6, when a revocation or a block left a user's other views.
+    barred: Option<Barred>,
+    /// The photos with a grant that a restore holds. It counts as a route, because it will work without the owner's doing.
+    held: BTreeSet<ImageId>,
+}
+
+/// The users who cannot use the views of any grant.
+#[derive(Debug, Default)]
+struct Barred {
+    blocked: BTreeSet<UserName>,
+    revoked: BTreeMap<UserName, BTreeSet<ImageId>>,
+}
 
 impl Access {
     /// The users who can open at least one photo. `None` if the members of a group are not known.
     pub fn users(&self) -> Option<BTreeSet<&UserName>> {
-        let each: Option<Vec<_>> = self.0.values().map(|route| route.users.as_ref()).collect();
+        let each: Option<Vec<_>> =
+            self.routes.values().map(|route| route.users.as_ref().map(|_| self.users_of(route))).collect();
         Some(each?.into_iter().flatten().collect())
     }
 
     /// How many photos a group can open, or a user, in any way.
     pub fn photos_of(&self, whom: &UserOrGroup) -> usize {
-        let theirs = self.0.iter().filter(|(through, route)| match whom {
-            UserOrGroup::User(user) => route.may_include(user),
-            UserOrGroup::Group(_) => *through == whom,
-        });
-        theirs.flat_map(|(_, route)| &route.images).collect::<BTreeSet<_>>().len()
+        match whom {
+            UserOrGroup::User(user) => self.open_to(user).len(),
+            UserOrGroup::Group(_) => self.routes.get(whom).map_or(0, |route| route.images.len()),
+        }
+    }
+
+    /// The photos that a user can open.
+    fn open_to(&self, user: &UserName) -> BTreeSet<ImageId> {
+        let theirs = self.routes.values().filter(|route| route.may_include(user));
+        theirs
+            .flat_map(|route| &route.images)
+            .copied()
+            .filter(|image| !self.is_barred(user, *image))
+            .collect()
+    }
+
+    /// The photos that revoking a user's views would close to them, although they may have no grant of their own.
+    pub(crate) fn revocable(&self, user: &UserName) -> BTreeSet<ImageId> {
+        let Some(Barred { revoked, .. }) = &self.barred else { return BTreeSet::new() };
+        let theirs = self.routes.values().filter(|route| route.may_include(user));
+        let is_revoked = |image: &ImageId| revoked.get(user).is_some_and(|images| images.contains(image));
+        theirs.flat_map(|route| &route.images).copied().filter(|image| !is_revoked(image)).collect()
+    }
+
+    fn is_barred(&self, user: &UserName, image: ImageId) -> bool {
+        self.barred.as_ref().is_some_and(|Barred { blocked, revoked }| {
+            blocked.contains(user) || revoked.get(user).is_some_and(|images| images.contains(&image))
+        })
+    }
+
+    /// The users who can open a photo through this route.
+    fn users_of<'a>(&self, route: &'a Route) -> Vec<&'a UserName> {
+        let can_open = |user: &&UserName| route.images.iter().any(|image| !self.is_barred(user, *image));
+        route.users.iter().flatten().filter(can_open).collect()
     }
 }
 
@@ -73,7 +116,7 @@ pub enum Focus {
     Everybody(BTreeSet<UserOrGroup>),
     /// That of one user, who was refused, blocked or removed from a group.
     User(UserName),
-    /// That of one user, who has joined a group.
+    /// That of one user, who has joined a group or was unblocked.
     Member(UserName),
     /// What these can open in other ways than through the grants that were just set.
     Granted(BTreeSet<UserOrGroup>),
@@ -105,12 +148,20 @@ impl Remaining {
     pub fn excludes(&self, whom: Option<&UserOrGroup>) -> bool {
         self.access
             .as_ref()
-            .is_ok_and(|access| whom.map_or(access.0.is_empty(), |whom| access.photos_of(whom) == 0))
+            .is_ok_and(|access| whom.map_or(access.routes.is_empty(), |whom| access.photos_of(whom) == 0))
     }
 
-    /// The users of a route who are in focus, in words.
-    fn subject(&self, access: &Access, through: &UserOrGroup, route: &Route) -> Option<String> {
-        let mut users: Vec<&UserName> = route.users.iter().flatten().collect();
+    /// The same without the mention of a hold, for a caller that is about to end it.
+    pub(crate) fn without_hold(mut self) -> Self {
+        if let Ok(access) = &mut self.access {
+            access.held.clear();
+        }
+        self
+    }
+
+    /// The users of a route who are in focus, in words, and the number of photos that any of them can open through it.
+    fn subject(&self, access: &Access, through: &UserOrGroup, route: &Route) -> Option<(String, usize)> {
+        let mut users = access.users_of(route);
         match &self.focus {
             Focus::Everybody(first) => {
                 users.sort_by_key(|user| !first.contains(&UserOrGroup::User((*user).clone())));
@@ -118,18 +169,30 @@ impl Remaining {
             Focus::User(one) | Focus::Member(one) => users.retain(|user| *user == one),
             Focus::Granted(granted) if granted.contains(through) => return None,
             Focus::Granted(granted) => {
-                let routes = || granted.iter().filter_map(|whom| access.0.get(whom));
+                let routes = || granted.iter().filter_map(|whom| access.routes.get(whom));
                 users.retain(|user| routes().any(|route| route.may_include(user)));
             }
         }
-        let named = users.iter().take(NAMED).map(|user| user.as_str()).collect::<Vec<_>>().join(", ");
-        match users.len() {
-            0 if route.users.is_none() => Some("any member".to_owned()),
-            0 => matches!(self.focus, Focus::Everybody(_)).then(|| "future members".to_owned()),
-            1..=NAMED => Some(named),
-            count => Some(format!("{named} and {} more", count - NAMED)),
+        let is_open = |image: &&ImageId| users.iter().any(|user| !access.is_barred(user, **image));
+        let has_future = matches!((&self.focus, through), (Focus::Everybody(_), UserOrGroup::Group(_)));
+        match users.is_empty() {
+            true if route.users.is_none() => Some(("any member".to_owned(), route.images.len())),
+            true => has_future.then(|| ("future members".to_owned(), route.images.len())),
+            false => Some((named(&users), route.images.iter().filter(is_open).count())),
         }
     }
+}
+
+fn named(users: &[&UserName]) -> String {
+    let first = users.iter().take(NAMED).map(|user| user.as_str()).collect::<Vec<_>>().join(", ");
+    match users.len() {
+        0..=NAMED => first,
+        count => format!("{first} and {} more", count - NAMED),
+    }
+}
+
+fn photos(count: usize) -> String {
+    count_of(u32::try_from(count).unwrap_or(u32::MAX), "photo")
 }
 
 impl fmt::Display for Remaining {
@@ -145,9 +208,9 @@ impl fmt::Display for Remaining {
             Focus::Member(_) => "now",
             Focus::Granted(_) => "also",
         };
-        let clauses = access.0.iter().filter_map(|(through, route)| {
-            let who = self.subject(access, through, route)?;
-            let photos = count_of(u32::try_from(route.images.len()).unwrap_or(u32::MAX), "photo");
+        let clauses = access.routes.iter().filter_map(|(through, route)| {
+            let (who, count) = self.subject(access, through, route)?;
+            let photos = photos(count);
             Some(match through {
                 UserOrGroup::User(_) => format!("{who} can {adverb} open {photos} with their own views"),
                 UserOrGroup::Group(group) => {
@@ -164,6 +227,22 @@ impl fmt::Display for Remaining {
                     clauses.push(format!("{whom} can still open {copies} that you sealed separately"));
                 }
             }
+        }
+        if let Focus::Granted(granted) = &self.focus {
+            for (whom, route) in granted.iter().filter_map(|whom| access.routes.get_key_value(whom)) {
+                let is_barred =
+                    |user: &&UserName| route.images.iter().any(|image| access.is_barred(user, *image));
+                let barred = Vec::from_iter(route.users.iter().flatten().filter(is_barred));
+                if !barred.is_empty() {
+                    clauses.push(format!(
+                        "the views of {whom} are not for {}, whom you have revoked or blocked",
+                        named(&barred)
+                    ));
+                }
+            }
+        }
+        if !access.held.is_empty() {
+            clauses.push(format!("the restore still holds earlier grants of {}", photos(access.held.len())));
         }
         f.write_str(&clauses.join("; "))
     }
@@ -229,7 +308,31 @@ impl LoggedIn {
             };
             route.users = users.map(|users| users.into_iter().filter(|user| *user != self.user).collect());
         }
-        Ok(Access(routes))
+        let mut access = Access { routes, ..Access::default() };
+        let shared =
+            BTreeSet::from_iter(access.routes.values().flat_map(|route| route.images.iter().copied()));
+        let shared = Vec::from_iter(shared);
+        let pages = stream::iter(0..shared.len().div_ceil(MAX_IMAGES_ASKED)).map(|page| {
+            let images =
+                shared.iter().skip(page * MAX_IMAGES_ASKED).take(MAX_IMAGES_ASKED).copied().collect();
+            self.client
+                .query(Closures { owner: self.user.clone(), images })
+                .timeout(self.timeout)
+                .into_future()
+        });
+        let pages: Vec<Closed> = match pages.buffered(AT_A_TIME).try_collect().await {
+            Err(error) if error.needs_upgrade() => Vec::new(),
+            pages => pages?,
+        };
+        for Closed { blocked, revoked, held } in pages {
+            let barred = access.barred.get_or_insert_default();
+            barred.blocked.extend(blocked);
+            for (image, user) in revoked {
+                barred.revoked.entry(user).or_default().insert(image);
+            }
+            access.held.extend(held);
+        }
+        Ok(access)
     }
 
     async fn group_viewers(
@@ -285,7 +388,8 @@ impl LoggedIn {
     pub async fn remaining_of_all(&self, group: Option<&GroupName>, focus: Focus) -> Remaining {
         let access = async {
             let images: Vec<_> = self.own_images().await?.iter().map(|line| line.image).collect();
-            let Access(mut routes) = self.access(&images).await?;
+            let mut access = self.access(&images).await?;
+            let routes = &mut access.routes;
             if let Some(group) = group {
                 let shared = routes.get(&UserOrGroup::Group(group.clone()));
                 let shared = shared.map(|route| route.images.clone()).unwrap_or_default();
@@ -294,7 +398,7 @@ impl LoggedIn {
                     !route.images.is_empty()
                 });
             }
-            Ok(Access(routes))
+            Ok(access)
         };
         Remaining { access: access.await, focus, duplicates: Access::default() }
     }

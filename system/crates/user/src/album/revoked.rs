@@ -127,7 +127,9 @@ impl LoggedIn {
         self.ensure_revocations_hold().await?;
         let grants = self.photo_grants(&[image]).await?;
         let is_lost = |whom: &UserOrGroup| grants.iter().all(|grant| grant.whom != *whom);
-        Ok(self.unrecorded(image).iter().any(is_lost) || self.has_recovered(&[image]).await?)
+        Ok(self.unrecorded(image).iter().any(is_lost)
+            || self.has_recovered(&[image]).await?
+            || self.is_held().await?)
     }
 
     /// The grants of these images, and the revoked ones that only this device knows.

@@ -81,22 +81,19 @@ impl LoggedIn {
         };
         let revoke = |(image, whom): &(ImageId, UserOrGroup)| self.grant(*image, whom, 0);
         self.note_wanted(&Vec::from_iter(wanted.iter().map(revoke)));
-        for grant in &grants {
-            wanted.remove(&(grant.image, grant.whom.clone()));
+        let meant = grants.into_iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
+        let mut meant = Vec::from_iter(meant.map(|grant| (grant.image, grant.whom)));
+        if let Some(whom @ UserOrGroup::User(user)) = from {
+            let mut through_groups = self.access(images).await?.revocable(user);
+            for (image, _) in &meant {
+                through_groups.remove(image);
+            }
+            meant.extend(through_groups.into_iter().map(|image| (image, whom.clone())));
+        }
+        for one in &meant {
+            wanted.remove(one);
         }
         self.note_ineffective(wanted.iter().filter_map(|one| revoke(one).as_revocation()));
-        let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
-        let mut meant = Vec::from_iter(meant.map(|grant| (grant.image, grant.whom.clone())));
-        // The directory does not know of a first grant that is still queued.
-        for waiting in self.queue().waiting().unwrap_or_default() {
-            if let Some((image, whom, 1..)) = waiting.change.views_set()
-                && images.contains(&image)
-                && from.is_none_or(|from| *from == whom)
-                && !meant.contains(&(image, whom.clone()))
-            {
-                meant.push((image, whom));
-            }
-        }
         Ok(meant.iter().map(revoke).collect())
     }
 

@@ -73,7 +73,8 @@ impl AnyAsked {
         match cluster_version {
             ..=3 => 15,
             4 => 16,
-            _ => 17,
+            5 => 17,
+            _ => 18,
         }
     }
 

@@ -313,6 +313,7 @@ impl Healing {
         trial.locked_out.extend(trial.devices.extract_if(.., |home| home != DESKTOP));
         // The journals are lost too.
         trial.promises.clear();
+        trial.has_lost_a_device = true;
         // They would not know the new key.
         trial.copied = None;
         if with_cluster {
@@ -385,6 +386,7 @@ impl Healing {
         }
         // The desktop deletes again what the laptop has registered.
         self.settle(&mut read);
+        self.trial.repeat_silent_revocations();
         until("the keeper is back", || self.sessions(KEEPER) > keeper_logins);
         until("the keeper can prove deletions again", || {
             self.trial.model.photos.is_empty() || self.marked_session() != marked

@@ -47,23 +47,29 @@ fn every_confirmation_names_the_access_that_remains() {
     tells("group remove family ben", "ben can still open 2 photos with their own views");
     done(&scene, "group ask family --user ben");
     tells("group accept family ben", "ben can now open 2 photos through group family");
-    tells("revoke a.jpg ben", "ben can still open 1 photo through group family");
+    tells("revoke a.jpg ben", "left; future members can still open 1 photo through group family");
+    tells(
+        "album grant Trip @family 8",
+        "the views of @family are not for ben, whom you have revoked or blocked",
+    );
     tells(
         "album revoke Trip ben",
-        "directly to ben are revoked; ben can still open 2 photos through group family",
+        "taken back from ben; future members can still open 2 photos through group family",
     );
+    done(&scene, "album grant Trip ben 1 --user anna");
     done(&scene, "album request anna Trip --views 1 --user ben");
-    for line in ["album refuse Trip ben", "block ben", "group leave family"] {
-        tells(line, "ben can still open 2 photos through group family");
-    }
+    tells("album refuse Trip ben", "ben can still open 2 photos through group family");
+    tells("block ben", "ben is blocked");
+    tells("unblock ben", "ben can now open 2 photos through group family");
+    tells("group leave family", "ben can still open 2 photos through group family");
     tells("album add Private b.jpg", "ben can still open 1 photo through group family");
     tells("describe b.jpg --title b.jpg", "ben can still open 1 photo through group family");
-    for line in ["revoke a.jpg ben", "album revoke Trip ben", "album add Private b.jpg"] {
-        assert_eq!(
-            json_of(&scene, &format!("{line} --user anna"))["still_open_to"],
-            json!(["ben"]),
-            "{line}"
-        );
+    for (line, open_to) in [
+        ("album add Private b.jpg", json!(["ben"])),
+        ("revoke a.jpg ben", json!([])),
+        ("album revoke Private @family", json!(["ben"])),
+    ] {
+        assert_eq!(json_of(&scene, &format!("{line} --user anna"))["still_open_to"], open_to, "{line}");
     }
     tells("album revoke Trip", "is taken back from everybody");
     assert_eq!(json_of(&scene, "album revoke Private --user anna")["still_open_to"], json!([]));

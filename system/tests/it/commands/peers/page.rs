@@ -111,16 +111,16 @@ fn the_page_names_the_access_that_remains() {
     let said = |to: &str, form| page.post(to, &form).json()["said"].take();
     let remains = "ben can still open 2 photos through group family.";
     assert_eq!(
-        said("revoke", json!({ "images": images, "whom": "ben" })),
-        format!("Only the views given directly to ben are revoked. {remains}")
+        said("move", json!({ "images": images, "album": "Mine" })),
+        format!("2 photos moved to \"Mine\". ben can still open 2 photos with their own views; {remains}")
     );
     assert_eq!(
-        said("move", json!({ "images": images, "album": "Mine" })),
-        format!("2 photos moved to \"Mine\". {remains}")
+        said("revoke", json!({ "images": images, "whom": "ben" })),
+        "2 photos taken back from ben. future members can still open 2 photos through group family."
     );
     // One unknown name, and nobody gets views.
     page.post("share", &json!({ "images": images, "whom": "ben, nobody", "views": 1 }));
-    assert_eq!(scene.images("ben"), [Some(9); 2]);
+    assert_eq!(scene.images("ben"), [Some(0); 2]);
     assert_eq!(said("revoke", json!({ "images": images })), "2 photos taken back from everybody.");
 }
 

@@ -156,11 +156,13 @@ fn every_way_to_take_access_back_waits_for_the_cluster_in_order() {
         anna("queue").starts_with("nothing")
     });
     assert_eq!([told.matches("done now").count(), told.matches("refused, queued").count()], [9, 1], "{told}");
-    assert_eq!((scene.images("anna").len(), scene.images("ben")), (2, vec![Some(0), Some(5)]));
+    assert_eq!((scene.images("anna").len(), scene.images("ben")), (2, vec![]));
     assert_eq!(
         ["group members family", "keepers list", "blocked"].map(|line| anna(line).contains("ben")),
         [false, false, true]
     );
+    anna("unblock ben");
+    assert_eq!(scene.images("ben"), [Some(0), Some(5)]);
 }
 
 #[test]

@@ -31,9 +31,11 @@ fn an_upload_respects_the_viewers_choice_and_the_owner_is_told() {
         until("the page says why", || page.get(place).text().contains(note));
     }
     let fetch = ["fetch", &image, "--user", "ben"];
-    for (user, blocked) in [("ben", "anna"), ("anna", "ben")] {
+    for (user, blocked, reason) in
+        [("ben", "anna", "it does not call back"), ("anna", "ben", "ben has no grant")]
+    {
         scene.done(["block", blocked, "--user", user]);
-        scene.refused(fetch, "it does not call back");
+        scene.refused(fetch, reason);
         scene.done(["unblock", blocked, "--user", user]);
     }
     assert_eq!(scene.names(&scene.home().join("library/ben")), [".veil"]);

@@ -13,7 +13,7 @@ use std::{
 };
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
-use veil_directory::{extension::LogEntry, legacy::FirstDirectory};
+use veil_directory::{Refusal, extension::LogEntry, extension::hold::OldViews, legacy::FirstDirectory};
 use veil_env::{disk::Disk, network::Network};
 use veil_types::{Member, NodeId};
 
@@ -196,8 +196,8 @@ impl Survivor {
 
     /// The entries that record the recovery as a restore at this time, so that devices repeat what was lost.
     #[doc(hidden)]
-    pub fn rollback_entries(&self, now_ms: u64, revokes_views: bool) -> Vec<LogEntry> {
-        self.machine.directory.rollback_entries(now_ms, revokes_views)
+    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
+        self.machine.directory.rollback_entries(now_ms, views)
     }
 
     /// The membership follows the `commands`, so that no interrupted recovery can serve without them.

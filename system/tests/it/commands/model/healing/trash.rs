@@ -76,6 +76,7 @@ impl Healing {
         assert!(in_last_album || *title == file(photo), "{title}");
         self.trial.anna(&format!("album add {} {id}", before.album));
         before.views.clear();
+        before.revoked.clear();
         self.trial.model.photos.insert(photo, before);
         self.trial.promise(Promise::Deleted(photo), false);
         self.kept.push(photo);

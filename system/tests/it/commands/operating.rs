@@ -1,0 +1,104 @@
+//! With default settings, no command of an operator loses a photo or shows it to the wrong user.
+
+use super::backups::with_a_cluster;
+
+#[test]
+fn a_key_is_dropped_only_when_the_cluster_says_that_nothing_needs_it() {
+    let ended = with_a_cluster(
+        r#"rewrap() { until as_operator cluster cluster rewrap --operator cluster/operator; do sleep 0.5; done; }
+        keys() { cut -d' ' -f1 cluster/n3/cluster.key | grep -x '[0-9]*' | tr -d '\n'; }
+        veil cluster add-key cluster; veil cluster add-key cluster; test $(keys) = 12
+        veil cluster drop-key cluster 1 --force && exit 1
+        stop; veil cluster drop-key cluster 1 --force --timeout 1s && exit 1
+        start cluster; rewrap
+        veil cluster drop-key cluster 1; veil cluster drop-key cluster 1; test $(keys) = 2
+        kill -9 $(jobs -p); wait; start cluster
+        as_operator cluster view photo.sealed.png -o seen.png
+        cy delete photo.sealed.png
+        veil cluster add-key cluster; stop; start cluster; rewrap
+        veil cluster drop-key cluster 2 && exit 1
+        veil cluster drop-key cluster 2 --force; test $(keys) = 3"#,
+    );
+    for reason in ["key 1 is still the one in use", "cannot tell", "may need it to be undeleted"] {
+        assert!(ended.err.contains(reason), "{reason}: {ended:?}");
+    }
+}
+
+#[test]
+fn after_a_restore_photos_stay_closed_until_each_device_of_their_owner_has_caught_up() {
+    let ended = with_a_cluster(
+        r#"on() { veil "${@:2}" --home "$1" --timeout 60s; }
+        opens() { as_operator new view $1.sealed.png -o - > /dev/null; }
+        for name in lake sea; do { cat photo.png; echo $name; } > $name.png; cy seal $name.png --for dora=2; done
+        on laptop join "$(cy pair)"
+        veil cluster backup cluster -o backup.tar
+        on laptop revoke lake.sealed.png dora; cy grant lake.sealed.png dora 1; on laptop revoke lake.sealed.png dora
+        stop; veil revoke sea.sealed.png dora --home laptop --timeout 1s || test $? = 75
+        veil cluster restore backup.tar new; start new
+        as_operator new login dora; opens photo && exit 1
+        cy login cy; opens photo && exit 1; opens lake && exit 1
+        on tablet join "$(cy pair)"; on tablet view photo.sealed.png -o own.png; opens photo && exit 1
+        on laptop login cy; opens photo; opens lake && exit 1
+        ! opens sea"#,
+    );
+    for said in ["stays closed until cy has logged in", "stay closed until you have also logged in on"] {
+        assert!(ended.err.contains(said), "{said}: {ended:?}");
+    }
+}
+
+#[test]
+fn the_owner_can_reopen_photos_that_wait_for_a_lost_device() {
+    let ended = with_a_cluster(
+        r#"veil join "$(cy pair)" --home lost
+        veil cluster backup cluster -o backup.tar
+        stop; veil cluster restore backup.tar new; start new
+        as_operator new login dora; cy login cy
+        as_operator new view photo.sealed.png -o seen.png && exit 1
+        cy reopen; cy reopen
+        as_operator new view photo.sealed.png -o seen.png"#,
+    );
+    assert!(ended.out.contains("dora can still open 1 photo"), "{ended:?}");
+}
+
+#[test]
+fn every_kind_of_restore_holds_views_unless_the_operator_keeps_them() {
+    with_a_cluster(
+        r#"opens() { as_operator $1 login dora; as_operator $1 view photo.sealed.png -o - > /dev/null; }
+        restore() { veil cluster restore backup.tar "$@"; start $1; }
+        recover() { cp -a cluster $1; veil cluster recover --config $1/n1/node.toml --yes "${@:2}"; veil node --config $1/n1/node.toml & }
+        load() {
+            init $1; for n in 1 2 3; do cp cluster/n1/cluster.key $1/n$n/; done; start $1
+            as_operator $1 directory load dump.json --operator $1/operator "${@:2}"
+        }
+        veil cluster backup cluster -o backup.tar; as_operator cluster directory dump -o dump.json --operator cluster/operator
+        for way in restore recover load; do
+            stop; $way $way-held; as_operator $way-held login dora; opens $way-held && exit 1
+            stop; $way $way-kept --keep-views; opens $way-kept
+        done
+        as_operator load-kept directory load dump.json --operator load-kept/operator --resume | grep '^0 of'
+        opens load-kept"#,
+    );
+}
+
+#[test]
+fn revoking_or_blocking_a_user_ends_their_views_through_a_group() {
+    let ended = with_a_cluster(
+        r#"opens() { as_operator cluster view $1 -o - > /dev/null; }
+        cy group create family; as_operator cluster group ask family; cy group accept family dora
+        for name in lake sea hill; do
+            { cat photo.png; echo $name; } | cy seal - -o $name.png --album $name --for-group family=9; opens $name.png
+        done
+        cy revoke lake.png dora; cy album revoke sea dora; cy grant sea.png family 5 --group
+        opens lake.png && exit 1; opens sea.png && exit 1
+        cy block dora; opens hill.png && exit 1; opens photo.sealed.png && exit 1
+        cy unblock dora; opens hill.png"#,
+    );
+    assert!(!ended.out.contains("dora can still open"), "{ended:?}");
+    for said in [
+        "\"sea\" is taken back from dora",
+        "are not for dora",
+        "dora can now open 1 photo through group family",
+    ] {
+        assert!(ended.out.contains(said), "{said}: {ended:?}");
+    }
+}
