@@ -97,7 +97,8 @@ services:
     container_name: veil-n1
     networks: { veil: { ipv4_address: 172.30.71.11 } }
     ports: ["${VEIL_BIND:-127.0.0.1}:7101:7100", "127.0.0.1:7301:7300"]
-    volumes: ["./nodes/n1.toml:/etc/veil/node.toml:ro", "key-n1:/etc/veil/key:ro", "n1:/data"]
+    # It records beside its keys that it has founded the cluster.
+    volumes: ["./nodes/n1.toml:/etc/veil/node.toml:ro", "key-n1:/etc/veil/key", "n1:/data"]
 
   n2:
     <<: *node

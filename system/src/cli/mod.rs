@@ -269,8 +269,10 @@ pub fn run(cli: Cli) -> ExitCode {
     }
     let done = match cli.command {
         Command::Dev(args) => block_on(dev::run(args)),
-        Command::Node(args) => node::serve(&args),
-        Command::Child(args) => end_with_parent().map_err(Into::into).and_then(|()| node::serve(&args)),
+        Command::Node(args) => node::serve(&args, veil_node::LISTENING),
+        Command::Child(args) => {
+            end_with_parent().map_err(Into::into).and_then(|()| node::serve(&args, Duration::ZERO))
+        }
         Command::Health(args) => health::run(&args),
         Command::Join(args) => block_on(join::run(args)),
         Command::Invite(args) => block_on(invite::run(args)),

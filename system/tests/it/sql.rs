@@ -236,3 +236,38 @@ async fn a_cluster_on_mariadb_survives_its_leader_and_the_server() {
         node.stop().await;
     }
 }
+
+#[tokio::test]
+async fn a_node_whose_tables_are_gone_founds_no_second_cluster() {
+    let Some(program) = server() else {
+        test_support::skip("there is no mariadbd");
+        return;
+    };
+    let server = MariaDb::new(&program).await;
+    let (folder, port) = (tempfile::tempdir().unwrap(), test_support::ports::reserve());
+    let veil = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_veil"));
+        command.args(line.split(' ')).current_dir(&folder).env_clear().stdout(Stdio::null());
+        command
+    };
+    assert!(veil("cluster init c --size 1").status().unwrap().success());
+    let path = folder.path().join("c/n1/node.toml");
+    let config = std::fs::read_to_string(&path).unwrap();
+    let config = config.replace(":7101", &format!(":{port}")).replace(":7201", ":0");
+    let gets_a_leader = |database: &str, timeout: &str| {
+        let (at, authority) = (server.port, server.folder.path().join("ca.pem"));
+        let tls = format!("ssl_ca={}&ssl_host=n1.node.veil", authority.display());
+        let store = format!("store = \"mysql://root@127.0.0.1:{at}/{database}?{tls}\"");
+        std::fs::write(&path, format!("{store}\n{config}")).unwrap();
+        let mut node = veil("node --config c/n1/node.toml").spawn().unwrap();
+        let asked =
+            veil(&format!("leader --nodes 127.0.0.1:{port} --ca c/ca.pem --timeout {timeout}")).status();
+        assert_eq!(node.try_wait().unwrap(), None);
+        node.kill().unwrap();
+        node.wait().unwrap();
+        asked.unwrap().success()
+    };
+    assert!(gets_a_leader("first", "60s"));
+    assert!(!gets_a_leader("empty", "4s"));
+    assert!(gets_a_leader("first", "60s"));
+}

@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::{
     DriverError,
-    access::{NodeAccess, Security},
+    access::{NodeAccess, OperatorFiles, Security},
     error::LocalError,
     link::OUTSIDE,
 };
@@ -39,6 +39,7 @@ struct TlsSide {
     /// The authority's certificate, as PEM. Its key is discarded once all nodes have certificates.
     authority: String,
     operator: Certificate,
+    operator_files: OperatorFiles,
     /// The certificate of a nonexistent node, because only nodes can probe the links between nodes.
     probe: NodeTls,
 }
@@ -87,8 +88,12 @@ impl Credentials {
         }
     }
 
-    /// How nodes are reached from outside.
-    pub fn access(&self, routes: impl IntoIterator<Item = (String, String)>) -> NodeAccess {
+    /// How nodes are reached from outside. Beyond loopback, they admit users by invitation, so the operator registers them.
+    pub fn access(
+        &self,
+        routes: impl IntoIterator<Item = (String, String)>,
+        is_on_loopback: bool,
+    ) -> NodeAccess {
         let routes = routes.into_iter().collect();
         match &self.tls {
             None => NodeAccess { routes, ..NodeAccess::plain() },
@@ -96,8 +101,7 @@ impl Credentials {
                 routes,
                 security: Security::Authority(side.authority.clone()),
                 operator: Some(side.operator.clone()),
-                // Registrations are not limited in this cluster.
-                registrar: None,
+                registrar: (!is_on_loopback).then(|| side.operator_files.clone()),
             },
         }
     }
@@ -128,7 +132,10 @@ impl TlsSide {
         let probe = read(&issue(CertificateRole::Node(OUTSIDE))?)?;
         let trusted = AuthorityCertificate::from_pem(pem.as_bytes()).map_err(unusable)?;
         let probe = NodeTls::new(trusted, probe, now).map_err(unusable)?;
-        Ok(Self { authority: pem, operator: read(&issue(CertificateRole::Operator)?)?, probe })
+        let issued = issue(CertificateRole::Operator)?;
+        let operator = read(&issued)?;
+        let operator_files = OperatorFiles { certificate: issued.certificate, key: issued.key };
+        Ok(Self { authority: pem, operator, operator_files, probe })
     }
 }
 

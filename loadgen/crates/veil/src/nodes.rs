@@ -137,7 +137,8 @@ impl Blueprint for VeilNodes {
 
     fn access(&self, placements: &[Placement]) -> NodeAccess {
         let routes = placements.iter().flat_map(|placement| &placement.client_routes);
-        self.credentials.access(routes.map(|route| (route.to.clone(), route.via.clone())))
+        let is_on_loopback = placements.iter().all(|placement| placement.direct.is_loopback());
+        self.credentials.access(routes.map(|route| (route.to.clone(), route.via.clone())), is_on_loopback)
     }
 
     fn handshake(

@@ -26,7 +26,10 @@ pub use self::{
 };
 use veil_crypto::identity::ClusterKeys;
 use veil_directory::Quotas;
-use veil_env::files::{resolve, text};
+use veil_env::{
+    files::{resolve, text},
+    network::loopback::is_loopback,
+};
 pub use veil_types::settings::Route;
 use veil_types::{Member, NodeId, StoredFormat};
 
@@ -45,7 +48,7 @@ pub struct NodeConfig {
     /// The file with the cluster's keys, which is the same for all nodes. A relative path starts at the
     /// folder of this file.
     pub cluster_key: PathBuf,
-    /// Whether this node bootstraps the cluster if its data folder is empty. Set it on exactly one node.
+    /// Whether this node bootstraps the cluster, which it does only once. Set it on exactly one node.
     #[serde(default)]
     pub bootstrap: bool,
     /// Lets a supervisor hold the ports while the node is down (`SO_REUSEPORT`).
@@ -251,6 +254,12 @@ impl NodeConfig {
             addresses.chain(self.members.iter().flat_map(|member| [&member.client, &member.cluster]));
         let hosts = addresses.filter_map(|address| address.rsplit_once(':')).map(|(host, _)| host);
         hosts.chain(http_hosts.iter().map(String::as_str)).map(str::to_ascii_lowercase).collect()
+    }
+
+    /// Whether other hosts can reach this cluster, as far as the addresses tell.
+    pub fn is_beyond_loopback(&self) -> bool {
+        let mut addresses = self.members.iter().map(|member| &member.client).chain([&self.listen.client]);
+        !self.plain && !addresses.all(|address| is_loopback(address))
     }
 
     /// The founding members, if this node founds the cluster. If it listens on a free port, its entry

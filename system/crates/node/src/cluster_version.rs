@@ -23,6 +23,8 @@ use veil_wire::{
     links::Links,
 };
 
+use crate::first_policy::FirstPolicy;
+
 /// How long a node may take to tell its versions.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request waits for an attempt to raise the version, in addition to the round trips.
@@ -42,6 +44,7 @@ pub(crate) struct ClusterVersion {
     members: RwLock<()>,
     /// The version that all members allowed when they were last asked.
     rising_to: AtomicU16,
+    pub(crate) first_policy: FirstPolicy,
 }
 
 impl ClusterVersion {
@@ -50,8 +53,18 @@ impl ClusterVersion {
         held_at: Option<u16>,
         consensus: Arc<dyn ReplicatedLog>,
         nodes: Arc<Links<Asked, Answer>>,
+        is_beyond_loopback: bool,
     ) -> Self {
-        Self { id, held_at, consensus, nodes, members: RwLock::default(), rising_to: AtomicU16::new(0) }
+        let first_policy = FirstPolicy { consensus: consensus.clone(), is_beyond_loopback };
+        Self {
+            id,
+            held_at,
+            consensus,
+            nodes,
+            members: RwLock::default(),
+            rising_to: AtomicU16::new(0),
+            first_policy,
+        }
     }
 
     /// The versions of this node.
@@ -125,6 +138,10 @@ impl ClusterVersion {
 
     /// Makes one attempt. A member that does not answer may run an older program, so it prevents the change.
     async fn raise(&self, entropy: &Entropy) -> Option<()> {
+        if self.first_policy.is_due() {
+            self.consensus.leader_barrier().await.ok()?;
+            self.first_policy.store(entropy).await.ok()?;
+        }
         let members = self.consensus.members();
         let answers = join_all(members.iter().map(|member| self.of(member))).await;
         let to = answers.into_iter().map(|versions| Some(versions?.allowed())).min()?.unwrap_or(0);
@@ -166,7 +183,7 @@ mod tests {
             std::future::pending::<()>().await;
         });
         let links = Arc::new(Links::new(Arc::new(network), Link::Client, 1));
-        let version = ClusterVersion::new(1, None, Arc::new(SingleNode::new(1)), links);
+        let version = ClusterVersion::new(1, None, Arc::new(SingleNode::new(1)), links, false);
         let (old, entropy) =
             (Member { id: 2, client: "old".to_owned(), cluster: String::new() }, Entropy::from_seed(1));
 

@@ -3,12 +3,18 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::RwLock;
+use tokio::time::{Instant, timeout_at};
 use veil_consensus::ReplicatedLog;
 use veil_crypto::identity::{ClusterKeys, KeyNumber};
+use veil_directory::Directory;
 use veil_wire::alarm::{Alarm, Alarms};
 
 /// Time between two checks for a missing key.
 const LOOK: Duration = Duration::from_secs(1);
+
+/// How long a starting node may take to learn that a missing key is no longer needed, and the time between two checks.
+const CATCHING_UP: Duration = Duration::from_secs(3);
+const RECHECK: Duration = Duration::from_millis(250);
 
 /// Why new keys were rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -72,8 +78,40 @@ impl SharedKeys {
     }
 }
 
-/// Raises an alarm while this node lacks the key-encryption key in use, for instance after an older
-/// `cluster.key` was restored. Such a node cannot release content keys, so it also transfers the leadership.
+/// A key-encryption key that the directory needs, and that `keys` lacks or has another value of.
+fn lacking(directory: &Directory, keys: &ClusterKeys) -> Option<KeyNumber> {
+    let mut samples = directory.key_samples().into_iter();
+    let unopened = samples.find(|(image, key)| keys.ring().unwrap(*image, key).is_err());
+    // A directory without users may yet be filled from the leader or a dump, and name another key.
+    let in_use = Some(directory.wrapping_key()).filter(|_| directory.counts().0 > 0);
+    let missing = in_use.filter(|in_use| !keys.ring().numbers().any(|held| held == *in_use));
+    missing.or(unopened.map(|(_, key)| key.under))
+}
+
+/// The key for lack of which a node must not start. Its directory may be from before an old key was dropped, so it gets some
+/// time to catch up.
+pub(crate) async fn lacking_at_start(
+    log: &dyn ReplicatedLog,
+    keys: &ClusterKeys,
+    reads_first: bool,
+) -> Option<KeyNumber> {
+    let until = Instant::now() + CATCHING_UP;
+    if reads_first {
+        // If the log cannot be read now, the alarm is left.
+        let _ = timeout_at(until, log.read_barrier()).await;
+    }
+    loop {
+        let directory = log.directory().clone();
+        let number = lacking(&directory, keys)?;
+        if Instant::now() >= until || keys.ring().numbers().all(|held| held <= number) {
+            return Some(number);
+        }
+        tokio::time::sleep(RECHECK).await;
+    }
+}
+
+/// Raises an alarm while this node lacks the key-encryption key in use, for instance after it has joined with an older
+/// `cluster.key`. Such a node cannot release content keys, so it also transfers the leadership.
 /// Never returns.
 pub(crate) async fn watch(consensus: Arc<dyn ReplicatedLog>, alarms: Alarms, keys: SharedKeys) {
     loop {

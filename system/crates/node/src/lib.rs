@@ -7,7 +7,9 @@ mod cluster_version;
 mod coordinator;
 mod environment;
 pub(crate) mod failure;
+mod first_policy;
 pub(crate) mod forward;
+mod founding;
 pub mod http;
 mod inventories;
 mod keys;
@@ -36,6 +38,7 @@ use self::{coordinator::health, limits::quotas};
 
 pub use self::{
     environment::Environment,
+    founding::{LISTENING, record_founding},
     keys::{KeysRefused, SharedKeys},
     process::{ProcessError, run, run_held, run_published},
     version_text::version_text,
@@ -48,7 +51,7 @@ use veil_consensus::{
     DiskId, ReplicatedLog,
     raft::{StartError, Tally},
 };
-use veil_crypto::identity::ClusterKeys;
+use veil_crypto::identity::{ClusterKeys, KeyNumber};
 use veil_election::{Coordination, Strategy};
 use veil_env::executor;
 use veil_types::Member;
@@ -69,6 +72,7 @@ use self::{
         tasks::Tasks,
     },
     forward::Forwarder,
+    founding::Founding,
     http::{Hosts, Pages},
     liveness::Liveness,
     log::Log,
@@ -101,6 +105,12 @@ pub enum NodeError {
     /// Raft does not start.
     #[error(transparent)]
     Raft(#[from] StartError),
+    /// The node could not open the images.
+    #[error(
+        "key-encryption key {0} is in use, and cluster.key lacks it or has another cluster's: copy the file from another \
+         node or from a backup. If the key was dropped while this node was down, start the other nodes first"
+    )]
+    KeyMissing(KeyNumber),
     /// The system does not start the sealing threads.
     #[error("cannot start the sealing threads: {0}")]
     Threads(std::io::Error),
@@ -154,7 +164,7 @@ impl Node {
         held_at: Option<u16>,
     ) -> BoxFuture<'static, Result<Self, NodeError>> {
         // Boxed, so that nodes are compiled here, and not once more in every crate that starts one.
-        Self::start_all(config, environment, held_at, Vec::new()).boxed()
+        Self::start_all(config, environment, held_at, Founding::After(Duration::ZERO), Vec::new()).boxed()
     }
 
     /// Clients are served on `client_runtimes`, if there are any.
@@ -162,6 +172,7 @@ impl Node {
         config: NodeConfig,
         environment: Environment,
         held_at: Option<u16>,
+        founding: Founding,
         client_runtimes: Vec<Handle>,
     ) -> Result<Self, NodeError> {
         config.check()?;
@@ -230,7 +241,13 @@ impl Node {
 
         tasks.push(executor::spawn(metrics::count_leaders(consensus.leadership(), metrics.clone())));
         let (disk, alarms, stages) = (log.disk(), log.alarms().clone(), log.stages().clone());
-        tasks.push(raft_runtime.spawn(log.take_part(config.founding_members(&member))));
+        tasks.push(raft_runtime.spawn(log.take_part(config.founding_members(&member), founding)));
+        // A database is only read now.
+        if let Some(number) = keys::lacking_at_start(&*consensus, &keys.get(), config.store.is_some()).await {
+            end(&mut tasks).await;
+            consensus.stop().await;
+            return Err(NodeError::KeyMissing(number));
+        }
 
         let liveness = Arc::new(Liveness::new(config.id, consensus.clone(), config.raft.lease));
         tasks.push(executor::spawn(liveness.clone().watch(alarms.clone())));
@@ -252,8 +269,13 @@ impl Node {
         }
         let coordinator = Coordinator::new(config.id, &*consensus, assigned, elections);
         tasks.push(executor::spawn(coordinator.clone().tend_tasks(status_links.clone())));
-        let version =
-            Arc::new(ClusterVersion::new(config.id, held_at, consensus.clone(), status_links.clone()));
+        let version = Arc::new(ClusterVersion::new(
+            config.id,
+            held_at,
+            consensus.clone(),
+            status_links.clone(),
+            config.is_beyond_loopback(),
+        ));
         tasks.push(executor::spawn(version.clone().keep_raising(entropy.clone())));
         let parts = Parts {
             id: config.id,
@@ -324,13 +346,17 @@ impl Node {
             veil_env::warn!(unanswered, "stopping with requests still in flight");
         }
         tokio::time::sleep(FAREWELL).await;
-        self.tasks.iter().for_each(JoinHandle::abort);
-        for task in self.tasks.drain(..) {
-            // Wait until ports and other resources are released. The error only says that the task was
-            // aborted.
-            let _ = task.await;
-        }
+        end(&mut self.tasks).await;
         self.consensus.stop().await;
+    }
+}
+
+/// Aborts tasks, and waits until their ports and other resources are released.
+async fn end(tasks: &mut Vec<JoinHandle<()>>) {
+    tasks.iter().for_each(JoinHandle::abort);
+    for task in tasks.drain(..) {
+        // The error only says that the task was aborted.
+        let _ = task.await;
     }
 }
 

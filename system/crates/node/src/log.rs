@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use tokio::runtime::Handle;
 use veil_config::NodeConfig;
 
-use crate::NodeError;
+use crate::{NodeError, founding::Founding};
 #[cfg(feature = "sql")]
 use veil_config::ConfigError;
 #[cfg(feature = "sql")]
@@ -15,7 +15,7 @@ use veil_consensus::{
     raft::{ClusterAnswer, ClusterRequest, Consensus, StartError, Tally},
 };
 use veil_env::{UnixClock, disk::Disk, network::Network};
-use veil_types::{Member, NodeId};
+use veil_types::{Member, NodeId, shown};
 use veil_wire::{
     alarm::Alarms,
     server::{Caller, Service},
@@ -54,11 +54,27 @@ impl Log {
     }
 
     /// Founds a cluster if this node should, and takes part in it until the log has stopped.
-    pub(crate) async fn take_part(self, founding: Option<BTreeMap<NodeId, Member>>) {
+    pub(crate) async fn take_part(self, founders: Option<BTreeMap<NodeId, Member>>, founding: Founding) {
+        let is_founder = founders.is_some();
+        let founders = founders.filter(|_| matches!(founding, Founding::After(_)));
         match self {
-            Self::Raft(raft) => raft.take_part(founding).await,
+            Self::Raft(raft) => {
+                if is_founder && raft.is_empty().await {
+                    match founding {
+                        Founding::After(listening) if listening.is_zero() => {}
+                        Founding::After(listening) => tokio::time::sleep(listening).await,
+                        Founding::Done(record) => veil_env::warn!(
+                            "the data folder is empty, and {} says that the cluster was founded before: this node waits \
+                             until it is added again. If the whole cluster is lost, restore a backup, or delete that file to \
+                             found an empty one",
+                            shown(&record)
+                        ),
+                    }
+                }
+                raft.take_part(founders).await;
+            }
             #[cfg(feature = "sql")]
-            Self::Sql(log) => log.take_part(founding.map(|members| members.into_values().collect())).await,
+            Self::Sql(log) => log.take_part(founders.map(|members| members.into_values().collect())).await,
         }
     }
 

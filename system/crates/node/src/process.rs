@@ -25,7 +25,10 @@ use veil_env::{
 use veil_types::{Member, NodeId, shown};
 use veil_wire::tls::{Tls, TlsError};
 
-use crate::{Environment, Node, NodeError, SharedKeys};
+use crate::{
+    Environment, Node, NodeError, SharedKeys,
+    founding::{Founding, LISTENING, record_once_led},
+};
 
 /// Time between checks of `cluster.key`.
 const LOOK: Duration = Duration::from_secs(5);
@@ -96,15 +99,17 @@ pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
 /// # Errors
 /// Those of [`run`].
 pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
-    run_published(config, held_at, &|_| None, announce)
+    run_published(config, held_at, LISTENING, &|_| None, announce)
 }
 
 /// Like [`run_held`]. Clients reach a member at the address that `published` gives, if any, such as a forwarded port. Nodes
-/// still use the configured one.
+/// still use the configured one. Before it founds a cluster, the node is `listening` for one that exists. A program that has
+/// just made the cluster's keys knows that there is none.
 #[doc(hidden)]
 pub fn run_published(
     config: &Path,
     held_at: Option<u16>,
+    listening: Duration,
     published: &dyn Fn(NodeId) -> Option<String>,
     announce: &dyn Fn(&str),
 ) -> Result<(), ProcessError> {
@@ -163,7 +168,9 @@ pub fn run_published(
         }
         let hung_up = hang_ups()?;
         let client_runtimes = for_clients.iter().map(|runtime| runtime.handle().clone()).collect();
-        let node = Node::start_all(config.clone(), environment, held_at, client_runtimes).await?;
+        let founding = Founding::of(&config, listening);
+        let node = Node::start_all(config.clone(), environment, held_at, founding, client_runtimes).await?;
+        executor::spawn(record_once_led(config.clone(), node.consensus.clone()));
         let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
         veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);

@@ -37,7 +37,7 @@ use veil_env::{
     network::{Pipes, loopback::is_loopback},
     system_clock,
 };
-use veil_node::{Environment, Node, SharedKeys};
+use veil_node::{Environment, Node, SharedKeys, record_founding};
 use veil_types::Member;
 use veil_user::load_dump;
 
@@ -176,6 +176,7 @@ async fn fill(
         secret::replace(&folder.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?;
         return Ok(true);
     };
+    configs.iter().try_for_each(record_founding)?;
     let keys = archive.keys.clone();
     spawn_blocking(move || {
         // What these short-lived nodes log, such as a lost leader when they stop, would seem to be about the real ones.

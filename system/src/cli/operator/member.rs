@@ -30,7 +30,7 @@ struct ListArgs {
 
 /// Add a node to the cluster, and wait until it has caught up and has a vote.
 ///
-/// Start the node first, with `bootstrap = false`. It must be reachable at both addresses and catch up within
+/// Start the node first. It must be reachable at both addresses and catch up within
 /// 80 % of --timeout; otherwise it is not added. Does nothing if it is a member already.
 #[derive(Debug, Args)]
 struct AddArgs {

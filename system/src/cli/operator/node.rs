@@ -1,8 +1,9 @@
 //! `veil node`: runs a node.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+use veil_node::LISTENING;
 
 use crate::cli::{args::published::PublishedArgs, say};
 
@@ -36,19 +37,28 @@ pub struct NodeArgs {
 /// # Errors
 /// If it cannot start, or cannot go on.
 pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
-    serve(&ServeArgs {
-        node: NodeArgs { config: args.config.clone() },
-        max_cluster_version: None,
-        published: PublishedArgs::default(),
-    })
+    serve(
+        &ServeArgs {
+            node: NodeArgs { config: args.config.clone() },
+            max_cluster_version: None,
+            published: PublishedArgs::default(),
+        },
+        LISTENING,
+    )
 }
 
-pub(crate) fn serve(args: &ServeArgs) -> anyhow::Result<()> {
+pub(crate) fn serve(args: &ServeArgs, listening: Duration) -> anyhow::Result<()> {
     let published = |id| args.published.address(id);
-    Ok(veil_node::run_published(&args.node.config, args.max_cluster_version, &published, &|addresses| {
-        if let Err(unsaid) = say(addresses) {
-            // The node serves even if the addresses could not be printed.
-            tracing::warn!("{unsaid}; listening: {addresses}");
-        }
-    })?)
+    Ok(veil_node::run_published(
+        &args.node.config,
+        args.max_cluster_version,
+        listening,
+        &published,
+        &|addresses| {
+            if let Err(unsaid) = say(addresses) {
+                // The node serves even if the addresses could not be printed.
+                tracing::warn!("{unsaid}; listening: {addresses}");
+            }
+        },
+    )?)
 }

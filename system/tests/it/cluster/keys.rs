@@ -8,7 +8,7 @@ use veil::{
     directory::{DumpCursor, EndSession, Record, Refusal, Restore},
     env::Entropy,
     identity::{ClusterKeys, SessionToken},
-    node::RaftConfig,
+    node::{NodeError, RaftConfig},
     seal::SealedFile,
     types::ImageId,
     wire::{
@@ -197,10 +197,9 @@ async fn left(ben: &Client, image: ImageId) -> Vec<u32> {
 
 #[test_support::simulated]
 async fn a_view_whose_key_cannot_be_told_is_not_taken() {
-    let (mut cluster, old, ben, image) = with_a_new_key(1).await;
-    let new = std::mem::replace(&mut cluster.keys, old);
-    cluster.stop_node(1).await;
-    cluster.start_node(1).await;
+    let (cluster, old, ben, image) = with_a_new_key(1).await;
+    let new = cluster.keys.clone();
+    cluster.shared[&1].replace(old, |_| false).unwrap();
     let timeout = Duration::from_secs(3);
     let refused =
         timed_out(async || ben.open_view(name("ben"), image).timeout(timeout).await.map(drop)).await;
@@ -215,13 +214,45 @@ async fn a_view_whose_key_cannot_be_told_is_not_taken() {
 }
 
 #[test_support::simulated]
-async fn who_lacks_a_key_lets_another_lead_and_every_view_is_shown() {
-    let (mut cluster, old, ben, image) = with_a_new_key(3).await;
-    let new = std::mem::replace(&mut cluster.keys, old);
-    let led = leader(&ben).await;
-    cluster.stop_node(led).await;
-    cluster.start_node(led).await;
+async fn a_node_that_lacks_the_key_in_use_does_not_start() {
+    let (mut cluster, old, ben, image) = with_a_new_key(1).await;
+    ben.open_view(name("ben"), image).deadline(soon()).await.unwrap();
+    cluster.stop_node(1).await;
+    let (new, mut other, mut later) = (cluster.keys.clone(), old.clone(), cluster.keys.clone());
+    Entropy::from_seed(2).draw(|rng| (other.add_key(rng), later.add_key(rng)));
+    later.drop_key(2);
+    for wrong in [old, other, later] {
+        cluster.keys = wrong;
+        let started = cluster.try_start_node(1).await;
+        assert!(matches!(started, Err(NodeError::KeyMissing(2))), "{started:?}");
+        // The log is still preparing its next segment, which ends with a real process.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
     cluster.keys = new;
+    cluster.keys.drop_key(1);
+    cluster.start_node(1).await;
+    ben.open_view(name("ben"), image).deadline(soon()).await.unwrap();
+}
+
+#[test_support::simulated]
+async fn a_retried_view_gets_its_key_after_the_old_key_was_dropped() {
+    let (mut cluster, _, ben, image) = with_a_new_key(1).await;
+    let request = ben.request_id();
+    let view = || ben.open_view(name("ben"), image).request(request).deadline(soon());
+    let first = view().await.unwrap();
+    Entropy::from_seed(2).draw(|rng| cluster.keys.add_key(rng));
+    cluster.shared[&1].replace(cluster.keys.clone(), |_| true).unwrap();
+    cluster.client().operator().rewrap().deadline(soon()).await.unwrap();
+    cluster.keys.drop_key(2);
+    cluster.shared[&1].replace(cluster.keys.clone(), |_| false).unwrap();
+    assert_eq!(view().await, Ok(first));
+}
+
+#[test_support::simulated]
+async fn who_lacks_a_key_lets_another_lead_and_every_view_is_shown() {
+    let (cluster, old, ben, image) = with_a_new_key(3).await;
+    let led = leader(&ben).await;
+    cluster.shared[&led].replace(old, |_| false).unwrap();
     alarmed(&ben, &cluster, led, Some(Alarm::Keys)).await;
     for expected in (0..9).rev() {
         // Even if it becomes the leader, it does not stay it.

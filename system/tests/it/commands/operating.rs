@@ -25,6 +25,52 @@ fn a_key_is_dropped_only_when_the_cluster_says_that_nothing_needs_it() {
 }
 
 #[test]
+fn nodes_that_have_all_lost_their_disks_found_no_second_cluster() {
+    let ended = with_a_cluster(
+        r#"has_no_leader() { ! veil leader --nodes $nodes --ca cluster/ca.pem --timeout 3s; }
+        veil cluster backup cluster -o backup.tar
+        stop; rm -r cluster/n?/data; start cluster; has_no_leader
+        stop; veil cluster restore backup.tar new; rm -r new/n?/data; start new; has_no_leader"#,
+    );
+    assert_eq!(ended.err.matches("the cluster was founded before").count(), 2, "{ended:?}");
+}
+
+#[test]
+fn first_members_that_are_set_up_anew_leave_a_grown_cluster_alone() {
+    let ended = with_a_cluster(
+        r#"veil cluster add-node cluster --id 4
+        client=127.0.0.2:${nodes#*:}; other=127.0.0.3:${nodes#*:}
+        sed -i "s/127.0.0.1:7104/$client/; s/127.0.0.1:7204/$other/" cluster/n4/node.toml
+        first=$(jobs -p); veil node --config cluster/n4/node.toml &
+        as_operator cluster member add 4 --client $client --cluster $other --operator cluster/operator
+        kill -9 $first; wait $first || true
+        rm -r cluster/n[123]/data cluster/n1/cluster.founded; start cluster
+        ! veil leader --nodes $nodes --ca cluster/ca.pem --timeout 3s"#,
+    );
+    assert!(ended.err.contains("a running cluster knows this node"), "{ended:?}");
+}
+
+#[test]
+fn only_a_new_cluster_beyond_loopback_admits_by_invitation() {
+    with_a_cluster(
+        r#"expose() { sed -i '/^listen/s/127.0.0.1/0.0.0.0/g' $1/n?/node.toml; }
+        as_operator cluster cluster registration closed --operator cluster/operator
+        as_operator cluster directory dump -o dump.json --operator cluster/operator
+        stop; init old; start old; as_operator old directory dump --operator old/operator
+        stop; expose old; start old
+        as_operator old register eve --no-password
+        stop; init new; expose new; cp cluster/n1/cluster.key new/n1; cp -a new loaded; rm loaded/n[23]/cluster.key
+        for folder in new/n2 new/n3 loaded/n2 loaded/n3; do cp new/n1/cluster.key $folder; done; start new
+        as_operator new register fay --no-password && exit 1
+        as_operator new register fay --no-password --operator new/operator
+        veil join "$(invitation new)" gus --no-password --home gus
+        stop; start loaded
+        as_operator loaded directory load dump.json --operator loaded/operator
+        as_operator loaded cluster registration --operator loaded/operator | grep ^closed"#,
+    );
+}
+
+#[test]
 fn after_a_restore_photos_stay_closed_until_each_device_of_their_owner_has_caught_up() {
     let ended = with_a_cluster(
         r#"on() { veil "${@:2}" --home "$1" --timeout 60s; }

@@ -65,6 +65,7 @@ impl Scene {
                 // A cluster that is founded anew elects its leader without waiting for a lease.
                 fs::remove_dir_all(cluster.join(format!("n{id}/data"))).unwrap();
             }
+            fs::remove_file(cluster.join("n1/cluster.founded")).unwrap();
             scene.dev = spawn();
             until("the cluster serves again", || cluster.join("env").exists());
         }

@@ -68,7 +68,8 @@ impl Deployment {
 
     fn found(&self) {
         self.done("compose up init; compose up -d; docker cp $NAME-init:/cluster/ca.pem .");
-        self.done("veil register anna --no-password; veil seal photo.png");
+        self.done("rm -rf operator; docker cp $NAME-init:/cluster/operator .");
+        self.done("veil register anna --no-password --operator operator; veil seal photo.png");
     }
 
     /// Ben joins on the other machine, and opens anna's photo.

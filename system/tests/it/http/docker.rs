@@ -80,7 +80,7 @@ fn all_nodes_are_given_the_key_that_init_makes() {
         {
             assert_eq!(*file, config.cluster_key.with_file_name(name));
         }
-        let mounted = format!("{key}:/etc/veil/{folder}:ro");
+        let mounted = format!("{key}:/etc/veil/{folder}{}", if config.bootstrap { "" } else { ":ro" });
         let mounts = texts(&service["volumes"]);
         assert!(mounts.contains(&mounted.as_str()), "{mounted} is missing");
         assert!(!mounts.iter().any(|mount| mount.starts_with(authority)), "{name} reads the authority's key");

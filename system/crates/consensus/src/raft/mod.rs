@@ -21,7 +21,7 @@ mod types;
 mod tests;
 
 use std::{
-    sync::{Arc, Once},
+    sync::{Arc, Once, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -91,6 +91,8 @@ pub struct Consensus {
     alarms: Alarms,
     lease: Duration,
     heartbeat: Duration,
+    /// Set once a member of some cluster has kept a connection to this node, which shows that it lists this address.
+    is_listed: Arc<AtomicBool>,
     /// Makes sure that the warning about a wrong disk number is logged once.
     mistaken: Arc<Once>,
     /// Held while this node changes the membership.
@@ -221,6 +223,7 @@ impl Consensus {
             stages,
             lease: timing.lease,
             heartbeat: timing.heartbeat,
+            is_listed: Arc::default(),
             mistaken: Arc::new(Once::new()),
             changing: Arc::default(),
             places: Arc::new(Semaphore::new(PROPOSAL_LIMIT)),

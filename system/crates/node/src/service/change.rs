@@ -30,6 +30,16 @@ impl ClientService {
         let arrived = Instant::now();
         // The primary counts wrong passwords and registrations, and appends to the log as its leader.
         self.primary.tenure().await?;
+        if self.version.first_policy.is_due() {
+            self.confirm().await?;
+            let storing = tokio::time::timeout(
+                COMMIT_TIMEOUT,
+                self.version.first_policy.store(&self.admission.entropy),
+            );
+            // The client's own change has not been proposed.
+            let unconfirmed = || ServiceError::Unconfirmed("the registration policy is being set".to_owned());
+            Box::pin(storing).await.ok().and_then(Result::ok).ok_or_else(unconfirmed)?;
+        }
         if change.needs_proof() {
             // Checked against the current state: only by the leader, after a majority has confirmed it.
             self.confirm().await?;

@@ -116,7 +116,7 @@ impl Scene {
             pool,
             metrics,
             network: Arc::new(network.clone()),
-            version: Arc::new(ClusterVersion::new(1, None, log.clone(), nodes.clone())),
+            version: Arc::new(ClusterVersion::new(1, None, log.clone(), nodes.clone(), false)),
             nodes,
         };
         let service = Arc::new(ClientService::new(parts, &sealing, &LimitsConfig::default()));

@@ -9,6 +9,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
     time::Duration,
 };
 
@@ -322,7 +323,12 @@ fn refusal(error: ClientWriteError<TypeConfig>) -> ChangeError {
 const FOUNDING_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Consensus {
-    /// Founds the cluster of these members if all their disks are empty.
+    /// Whether this node's disk has never been part of a cluster.
+    pub async fn is_empty(&self) -> bool {
+        self.identity().await.is_ok_and(|own| own.empty)
+    }
+
+    /// Founds the cluster of these members if all their disks are empty, and no other cluster has called this node.
     pub(crate) async fn found(&self, members: BTreeMap<NodeId, Member>) -> Result<(), String> {
         let own = self.identity().await?;
         if !own.empty {
@@ -345,6 +351,10 @@ impl Consensus {
             Ok((id, MemberRecord { member, disk: identity.disk }))
         }));
         let records: BTreeMap<_, _> = records.await.into_iter().collect::<Result<_, _>>()?;
+        // The founders may all have lost their disks after the cluster has grown.
+        if self.is_listed.load(Ordering::Relaxed) {
+            return Err("a running cluster knows this node with another disk".to_owned());
+        }
         self.raft.initialize(records).await.map_err(|e| e.to_string())
     }
 

@@ -1,6 +1,6 @@
 //! Answers the requests of other nodes.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::future::BoxFuture;
 use openraft::{
@@ -74,6 +74,7 @@ impl Consensus {
                 Err(reason) => ClusterAnswer::Failed(reason),
             },
             ClusterRequest::Hold => {
+                self.is_listed.store(true, Ordering::Relaxed);
                 let asked = Instant::now();
                 tokio::time::sleep(HOLD).await;
                 ClusterAnswer::Held {
