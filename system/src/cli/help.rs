@@ -21,8 +21,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Sharing",
         &[
-            "album", "grant", "revoke", "request", "requests", "approve", "refuse", "answer", "rules",
-            "inbox", "queue",
+            "album", "grant", "revoke", "reopen", "request", "requests", "approve", "refuse", "answer",
+            "rules", "inbox", "queue",
         ],
     ),
     ("Other users", &["group", "block", "unblock", "blocked", "online"]),
