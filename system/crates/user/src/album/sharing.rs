@@ -90,6 +90,16 @@ impl LoggedIn {
             }
             meant.extend(through_groups.into_iter().map(|image| (image, whom.clone())));
         }
+        // The directory does not know of a first grant that is still queued.
+        for waiting in self.queue().waiting().unwrap_or_default() {
+            if let Some((image, whom, 1..)) = waiting.change.views_set()
+                && images.contains(&image)
+                && from.is_none_or(|from| *from == whom)
+                && !meant.contains(&(image, whom.clone()))
+            {
+                meant.push((image, whom));
+            }
+        }
         for one in &meant {
             wanted.remove(one);
         }

@@ -189,3 +189,23 @@ fn a_revoked_session_does_not_return() {
         assert!(!session.exists());
     }
 }
+
+#[test]
+fn revoking_an_album_covers_a_first_grant_that_is_still_queued() {
+    let scene = Scene::new();
+    let code = |line: &str| scene.run(line.split(' ').chain(["--user", "anna"])).code;
+    assert_eq!(code("seal photo.png --album Trip"), Some(0));
+    let nodes = scene.stop_nodes();
+    assert_eq!(code("grant photo.sealed.png ben 3 --timeout 200ms"), Some(75));
+    signal(&nodes, Signal::CONT);
+    // As if another program was busy with the queue.
+    let delivering = fs::File::create(scene.home().join("queue/anna/delivering")).unwrap();
+    delivering.lock().unwrap();
+    assert_eq!(code("album revoke Trip --timeout 3s"), Some(75));
+    delivering.unlock().unwrap();
+    until("the queue is empty", || {
+        code("list");
+        scene.done(["queue", "--user", "anna"]).starts_with("nothing")
+    });
+    assert_eq!(scene.images("ben"), [Some(0)]);
+}
