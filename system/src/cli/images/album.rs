@@ -19,7 +19,6 @@ use veil_user::{
 use super::{export::Naming, queue::submit_all, view};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
-    complain,
     images::queue::or_queue,
     say, say_json,
     terminal::{access::with_access, escape::one_line},
@@ -239,17 +238,12 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             let album = of.among(&me, Some(&me.user)).await?;
             let image = requested(&me, &album, &viewer).await?;
             let Approval { changes, taken_back, uncertain, .. } = me.approval(image, &viewer, views).await?;
-            if uncertain > 0 {
-                let photos = photos(uncertain);
-                complain(format_args!(
-                    "this includes {photos} without views left, which you may have taken back"
-                ));
-            }
             let is_granted = changes.iter().any(|change| change.granted_image().is_some());
-            let answer = match (is_granted, taken_back) {
+            let took = if uncertain > 0 { "may have taken" } else { "took" };
+            let answer = match (is_granted, taken_back + uncertain) {
                 (_, 0) => "approved".to_owned(),
-                (true, _) => format!("approved, except for {} that you took back", photos(taken_back)),
-                (false, _) => format!("refused, because you took back {}", photos(taken_back)),
+                (true, count) => format!("approved, except for {} that you {took} back", photos(count)),
+                (false, count) => format!("refused, because you {took} back {}", photos(count)),
             };
             let text = format!("the request of {viewer} for \"{}\" is {answer}", of.album);
             of.submit(

@@ -24,7 +24,7 @@ pub struct Approval {
     pub changes: Vec<QueuedChange>,
     /// Number of photos of the album that are left out, because the owner took them back.
     pub taken_back: usize,
-    /// Number of photos that get views again, although the owner may have taken them back before cluster version 3.
+    /// Number of photos that are left out, because the owner may have taken them back before cluster version 3.
     pub uncertain: usize,
 }
 
@@ -165,11 +165,12 @@ impl LoggedIn {
                 has_run_out && !is_taken_back && grants.iter().any(|grant| grant.ending.is_none());
             approval.taken_back += usize::from(is_taken_back);
             approval.uncertain += usize::from(is_uncertain);
+            let is_left_out = is_taken_back || is_uncertain;
             if id == image {
                 let (owner, user) = (self.user.clone(), user.clone());
-                let views = (!is_taken_back).then_some(views.max(left));
+                let views = (!is_left_out).then_some(views.max(left));
                 answer = Some(QueuedChange::Answer(AnswerRequest { owner, image, user, views }));
-            } else if left < views && !is_taken_back {
+            } else if left < views && !is_left_out {
                 approval.changes.push(self.grant(id, &viewer, views));
             }
         }
