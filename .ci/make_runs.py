@@ -143,6 +143,9 @@ RUNS = {
     "fail-assertion": Case(f"{COMMANDS} {DEFECT}=assertion", "stocked"),
     "fail-hunt": Case(f"hunt store.toml {DEFECT}=no-restart --only kill --shrink-limit 0s --jobs 1", "did not start again"),
     "fail-hunt-calls": Case("hunt calls.toml --only reset_call --time-limit 4m --jobs 1", "booked-once"),
+    "fail-hunt-learned": Case(
+        "hunt notes.toml --rules rules.toml --set vars.bug=on --only restart --shrink-limit 0s --jobs 1", "(learned from"
+    ),
     "fail-trial": Case(f"{NAMED} {DEFECT}=stuck --set client.timeouts.convergence=3s --fault pause:n1@0s+2s,after=steady"),
     "pass-trials": Case(f"{NAMED}" + faults("kill:n1@0s+200ms,after=steady", "pause:n1@0s+300ms,after=steady")),
     "inconclusive-call": Case("run calls.toml --fault 'kill:n1@0s+1s,before_call=n1 -> n2: GET /refunds,within=1s'", "did not come"),
@@ -238,10 +241,14 @@ def record_run(name: str, folder: Path, to: Path) -> None:
     if "compose" in name:
         evaluation(folder, "init etcd-compose compose")
         change("compose/compose.yaml", lambda old: old + b"networks: {default: {internal: true}}\n")(folder)
+    if "learned" in name:
+        evaluation(folder, "learn notes.toml --duration 3s")
     evaluation(folder, f"{case.command} --json", send_signals)
     [run] = folder.glob("reports/*")
     hide_machine(folder)
     shutil.copytree(run, to, ignore=shutil.ignore_patterns(*UNUSED))
+    if "learned" in name:
+        shutil.copy(folder / "rules.toml", to)
     if case.edit:
         case.edit(to)
     elif not case.signals:

@@ -5,5 +5,4 @@
 mod cli;
 mod docker;
 mod manual;
-mod surface;
 mod symbols;

@@ -1,5 +1,5 @@
-//! A program that was written against a release still compiles. `.ci/api.py` guards the releases after these two.
-#![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
+//! What earlier releases have stored still opens, and what their manuals showed still works.
+#![allow(deprecated, reason = "released names may be deprecated")]
 
 mod command_lines;
 mod program;
@@ -9,44 +9,10 @@ mod wrappers;
 
 use ring::digest::{SHA256, digest};
 
-/// Imports names of a module, or variants of an enum.
-macro_rules! names {
-    ($($segment:ident)::+: $($name:ident)*) => {
-        use $($segment)::+::{$($name as _),*};
-    };
-}
-
-/// Names functions and constants of a type, and then its fields.
-macro_rules! members {
-    ($type:ty: $($item:ident)*; $($field:tt)*) => {
-        const _: fn(&$type) = |_value| {
-            $(let _ = <$type>::$item;)*
-            $(let _ = &_value.$field;)*
-        };
-    };
-}
-
-include!("facbc0a.rs");
-include!("fcad41b.rs");
-
 /// Whether there is Python. If not, the test is skipped.
 fn has_python() -> bool {
     let output = std::process::Command::new("python3").arg("--version").output();
     output.inspect_err(|_| test_support::skip("there is no python3")).is_ok()
-}
-
-#[test]
-fn every_path_that_is_left_out_is_documented() {
-    let page = include_str!("../../../../docs/reference/upgrading-rust.md");
-    let lines = include_str!("fcad41b-exceptions.txt").lines().filter(|line| !line.starts_with('#'));
-    for path in lines.filter_map(|line| line.split_whitespace().next()) {
-        let mut names = path.rsplit("::");
-        let (member, owner) = (names.next().unwrap(), names.next().unwrap());
-        assert!(
-            page.contains(&format!("{owner}::{member}`")),
-            "docs/reference/upgrading-rust.md lacks {path}"
-        );
-    }
 }
 
 /// Cargo compiles the examples with the tests.

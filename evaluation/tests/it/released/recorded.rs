@@ -4,7 +4,7 @@
 //!
 //! | path | content |
 //! | --- | --- |
-//! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt` has a `least.toml`, and `pass-capacity` is a whole search |
+//! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt*` have a `least.toml`, `fail-hunt-learned` has learned `rules.toml`, and `pass-capacity` is a whole search |
 //! | `chaos-*` | `given.toml`, and `drawn/SEED.toml` |
 //! | `hunt-*` | `drawn/N.toml`, the runs of a hunt of 0.1.3. A seed need not draw them again |
 //! | `search-*` | `printed.json`, what a hunt or a replay has printed about itself |
@@ -30,6 +30,8 @@ const ARCHIVE: &str = "1bb21084.tar.gz";
 const WITH_RULES: &str = "23d34971.tar.gz";
 /// The same for 0.1.5, with trials and faults at calls.
 const WITH_CALLS: &str = "ac55e338.tar.gz";
+/// The same for 0.1.6, with learned rules.
+const WITH_LEARNED_RULES: &str = "4e641b35.tar.gz";
 const LONG_RUN: &str = "1bb21084-long.tar.xz";
 /// Each value that a corrected definition has changed, with today's. None is a verdict.
 const CORRECTED: &str = include_str!("corrected.txt");
@@ -243,12 +245,13 @@ fn a_report_of_each_verdict_has_the_recorded_tables() {
     assert_reports_as_recorded(ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"]);
     assert_reports_as_recorded(WITH_RULES, &["pass-flows"]);
     assert_reports_as_recorded(WITH_CALLS, &["fail-hunt-calls"]);
+    assert_reports_as_recorded(WITH_LEARNED_RULES, &["fail-hunt-learned"]);
 }
 
 #[test]
 #[ignore = "slow: draws the figures of eighty runs"]
 fn every_report_has_the_recorded_tables() {
-    for archive in [ARCHIVE, WITH_RULES, WITH_CALLS] {
+    for archive in [ARCHIVE, WITH_RULES, WITH_CALLS, WITH_LEARNED_RULES] {
         assert_reports_as_recorded(archive, &[""]);
     }
 }
@@ -313,6 +316,25 @@ fn the_recorded_finding_with_faults_at_calls_is_reproduced() {
 }
 
 #[test]
+fn recorded_learned_rules_and_their_finding_still_run() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(WITH_LEARNED_RULES);
+    let then = read(&recorded.at("fail-hunt-learned/summary.json"));
+    for file in ["least.toml", "rules.toml"] {
+        fs::copy(recorded.at("fail-hunt-learned").join(file), recorded.at("system").join(file)).unwrap();
+    }
+    for command in [
+        "replay least.toml --json",
+        "run notes.toml --rules rules.toml --set vars.bug=on --fault restart:n1@0s,after=steady --json",
+    ] {
+        let now = crate::printed::summary(&evaluation(&recorded.at("system"), command.split(' ')));
+        assert_eq!(now["findings"][0]["signature"], then["findings"][0]["signature"], "{command}");
+    }
+}
+
+#[test]
 #[ignore = "slow: a hunt and a replay"]
 fn an_accepted_finding_stays_accepted_and_searches_print_the_recorded_fields() {
     if !has_python() {
@@ -342,7 +364,6 @@ fn recorded_flows_checks_and_commands_find_the_same_again() {
     }
 }
 
-/// These outputs take too long for the list of a release's surface.
 #[test]
 #[ignore = "slow: a capacity search, a hunt and two runs"]
 fn searches_and_runs_write_the_recorded_fields_and_columns() {

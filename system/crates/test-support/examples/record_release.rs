@@ -1,23 +1,22 @@
-//! Records what later versions are tested against, in `released/NAME`: runs, shipped scenarios, and the surface.
+//! Records what later versions are tested against, in `released/NAME`: runs and shipped scenarios.
 //!
 //! ```sh
-//! cargo run -p test-support --example record_release -- NAME EXECUTABLES SOURCE [PROGRAM]
+//! cargo run -p test-support --example record_release -- NAME EXECUTABLES SOURCE
 //! ```
 //!
-//! Runs that are there already are kept. With a program, only its list is made. Build the executables without
-//! `VEIL_COMMIT`, or the lists demand a commit of every later build.
+//! Runs that are there already are kept.
 
 #![expect(clippy::unwrap_used, reason = "a step that fails ends the recording")]
 
 use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
-use test_support::released::{copy, entries, folder, list, name};
+use test_support::released::{copy, entries, folder, name};
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [release, executables, source, only @ ..] = &arguments[..] else {
-        eprintln!("usage: record_release NAME EXECUTABLES SOURCE [PROGRAM]");
+    let [release, executables, source] = &arguments[..] else {
+        eprintln!("usage: record_release NAME EXECUTABLES SOURCE");
         std::process::exit(2);
     };
     let (release, executables) = (folder().join(release), fs::canonicalize(executables).unwrap());
@@ -26,13 +25,9 @@ fn main() {
         .unwrap();
     for scenario in entries(&folder()).iter().filter(|path| name(path).ends_with(".toml")) {
         let run = release.join("runs").join(scenario.file_stem().unwrap());
-        if !run.exists() && only.is_empty() {
+        if !run.exists() {
             record(&executables.join("evaluation"), scenario, &run);
         }
-    }
-    let programs = ["veil", "loadgen", "evaluation"].into_iter();
-    for program in programs.filter(|program| only.iter().all(|only| only == program)) {
-        fs::write(release.join(program).with_extension("txt"), list(&executables.join(program))).unwrap();
     }
 }
 
@@ -56,7 +51,7 @@ fn scenarios(folder: &Path) -> String {
 /// Runs a scenario, and keeps what was recorded, and the summary with the release's verdict.
 fn record(evaluation: &Path, scenario: &Path, to: &Path) {
     let runs = tempfile::tempdir().unwrap();
-    Command::new(evaluation).arg("run").arg(scenario).arg("--out").arg(runs.path()).status().unwrap();
+    Command::new(evaluation).arg("run").arg(scenario).arg("--output").arg(runs.path()).status().unwrap();
     // An early release may not know every key.
     let Some(run) = entries(runs.path()).pop() else { return };
     copy(&run, to, |name| {

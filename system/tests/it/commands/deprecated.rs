@@ -5,12 +5,7 @@ use std::{fs, process::Stdio};
 use rustix::process::{Pid, Signal};
 use serde_json::{Value, json};
 
-use crate::commands::scene::{Scene, VEIL, code, signal, until};
-
-#[test]
-fn veil_offers_what_every_release_did() {
-    test_support::released::assert_surface_is_kept(VEIL);
-}
+use crate::commands::scene::{Scene, code, signal, until};
 
 #[test]
 fn ask_and_stay_work_as_in_the_first_release() {

@@ -1,0 +1,1 @@
+../../user_systems/notes.py
