@@ -1,6 +1,10 @@
 //! A Compose run touches only what it has created, and `init` writes its scenario.
 
-use std::{fs, process::Command};
+use std::{
+    fs,
+    net::{TcpListener, UdpSocket},
+    process::Command,
+};
 
 use super::{Project, containers::can_cut_containers, examples::example, has};
 
@@ -38,8 +42,7 @@ fn a_project_is_private_unless_it_shares_its_bind_mounts() {
     assert!(!Command::new("docker").args(["inspect", "veil-test-fixed"]).output().unwrap().status.success());
 
     let (_, output) = run_with("node.external=shared");
-    assert!(output.contains(&format!("can write to the bind mount {}", data.display())), "{output}");
-    assert!(data.join("member").exists());
+    assert!(data.join("member").exists(), "{output}");
 
     let (code, output) = run_with("node.env.FLAG=--wrong");
     assert!(code == 2 && output.contains("the service job exited with code"), "{output}");
@@ -70,9 +73,7 @@ services:
     let (code, printed) = project.output(&init);
     assert!(code == 0 && printed.contains("GET / at my.shop_1:7001"), "{printed}");
     let text = fs::read_to_string(project.path().join("own.toml")).unwrap();
-    for expected in
-        [r#""sub/compose.yaml""#, r#"["my.shop_1", "my.shop_1"]"#, r#"external = "copy""#, "\negress = false"]
-    {
+    for expected in [r#""sub/compose.yaml""#, r#"["my.shop_1", "my.shop_1"]"#] {
         assert!(text.contains(expected), "{text}");
     }
     for (line, expected) in [(&init[..], "own.toml exists"), (&init[..2], "has no compose.yaml")] {
@@ -88,7 +89,6 @@ load = { generators = 2, stages = [{ for = "3s", rate = 20 }] }
 [node]
 prepare = ["cc", "-w", "-static", "-o", "image/leaky", "leaky.c"]
 compose = "compose.yaml"
-egress = false
 services = ["app"]
 ports = { client = 8080 }
 [check.network]
@@ -137,4 +137,53 @@ fn a_closed_copy_has_an_internal_network_and_its_secrets_are_neither_stored_nor_
     assert_eq!(leaks.status.code(), Some(1), "{leaks:?}");
     let networks = fs::read(project.path().join("network.json")).unwrap();
     assert_eq!(serde_json::from_slice::<serde_json::Value>(&networks).unwrap()[0]["Internal"], true);
+}
+
+/// Its network is internal even if the scenario allows egress, so that the test reaches no other host.
+const INTRUSIVE_PROJECT: &str = r#"
+services:
+  app: { build: image, command: /leaky --password none, environment: { ANSWERS: "1000" } }
+  job: { build: image, command: "/intruder ${PORT}", restart: "no", volumes: ["./records:/data"] }
+networks: { default: { internal: true } }
+"#;
+
+#[test]
+fn by_default_a_copy_reaches_neither_the_users_data_nor_the_servers_of_this_machine() {
+    if !has(&["cc", "docker-compose"]) || !can_cut_containers() {
+        return;
+    }
+    let _shared = crate::ENGINE.blocking_read();
+    let project = Project::empty();
+    let tcp = TcpListener::bind("0.0.0.0:0").unwrap();
+    let udp = UdpSocket::bind(tcp.local_addr().unwrap()).unwrap();
+    tcp.set_nonblocking(true).and(udp.set_nonblocking(true)).unwrap();
+    ["image", "records"].iter().for_each(|name| fs::create_dir(project.path().join(name)).unwrap());
+    let scenario =
+        LEAKY_SCENARIO.split("[check").next().unwrap().replace("generators = 2, ", "").replace("3s", "1s");
+    for (name, text) in [
+        ("scenario.toml", &*scenario),
+        ("compose.yaml", INTRUSIVE_PROJECT),
+        ("leaky.c", include_str!("leaky.c")),
+        ("intruder.c", include_str!("intruder.c")),
+        ("image/Dockerfile", "FROM scratch\nCOPY leaky intruder /"),
+        (".env", &format!("PORT={}", tcp.local_addr().unwrap().port())),
+        ("records/record", "mine"),
+    ] {
+        fs::write(project.path().join(name), text).unwrap();
+    }
+    let compile = ["-w", "-static", "-o", "image/intruder", "intruder.c"];
+    assert!(Command::new("cc").args(compile).current_dir(project.path()).status().unwrap().success());
+    let reached = |options: &[&str]| {
+        let mut run = project.command(&["run", "scenario.toml"]);
+        let output = run.args(options).env_remove("VEIL_DOCKER_INTERNAL").output().unwrap();
+        assert_ne!(output.status.code(), Some(2), "{output:?}");
+        let record = fs::read_to_string(project.path().join("records/record")).unwrap();
+        [tcp.accept().is_ok(), udp.recv(&mut [0]).is_ok(), record != "mine"]
+    };
+    assert_eq!(reached(&[]), [false; 3]);
+    assert_eq!(reached(&["--set=node.egress=true", "--set=node.external=shared"]), [true; 3]);
+
+    fs::File::create(project.path().join("records/huge")).unwrap().set_len(8 << 40).unwrap();
+    let (code, printed) = project.output(&["run", "scenario.toml"]);
+    assert!(code == 2 && printed.contains("records does not fit"), "{printed}");
 }

@@ -38,16 +38,16 @@ const MAX_NODES: u8 = 9;
 const NOT_STARTED: u8 = 127;
 
 /// Runs a [`Launch`], which is in this file; with `-`, in the environment. With `@network`, keeps an isolated network.
-/// With `@disk`, serves a faulty disk. With `@links`, disturbs the links of a container.
+/// With `@disk`, serves a faulty disk. With `@links`, disturbs the links of a container. With `@firewall`, closes the
+/// networks of a Compose project, and with `@measure`, measures its data.
 pub(super) fn main(config: &Path) -> ExitCode {
-    if config == Path::new("@disk") {
-        return loadgen_sandbox::disk::server_main();
-    }
-    if config == Path::new("@links") {
-        return network::agent::main();
-    }
-    if config == Path::new("@network") {
-        return network::keeper_main();
+    match config.to_str() {
+        Some("@disk") => return loadgen_sandbox::disk::server_main(),
+        Some("@links") => return network::agent::main(),
+        Some("@network") => return network::keeper_main(),
+        Some("@firewall") => return network::firewall::main(),
+        Some("@measure") => return loadgen_docker::measure_main(),
+        _ => {}
     }
     let launch = read(config);
     let is_job = launch.as_ref().is_ok_and(|launch| launch.is_job);

@@ -1,11 +1,6 @@
 //! What a scenario says about its Compose project, and what a run finds out about its services.
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt::Debug, path::PathBuf, time::Duration};
 
 use veil_types::NodeId;
 
@@ -32,29 +27,28 @@ pub struct ComposeOptions {
     pub timeout: Duration,
     /// Whether the copy can reach other hosts.
     pub egress: Egress,
-    /// Where the driver leaves the resolved configuration, so that its secrets are known even if the start fails.
-    pub resolved: Arc<OnceLock<serde_json::Value>>,
+    /// The services that may have settings which open the copy, such as the host's network or Docker's socket.
+    pub unconfined: Vec<String>,
 }
 
-/// Whether the containers of a run can reach other hosts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// Gets the resolved configuration of a project before anything is built, started or logged, since that has its secrets.
+pub trait ConfigListener: Debug + Send + Sync {
+    /// Takes what `compose config` has printed.
+    fn resolved(&self, config: &serde_json::Value);
+}
+
+/// Whether the containers of a run can reach other hosts, and the servers of this machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Egress {
-    /// They can, and the user may not know.
-    #[default]
-    Unset,
     /// The scenario allows it.
     Allowed,
-    /// The scenario forbids it.
+    /// The scenario does not allow it.
     Denied,
     /// `VEIL_DOCKER_INTERNAL` forbids it, whatever the scenario says.
     Confined,
 }
 
 impl Egress {
-    /// What the user is told if it is unset.
-    pub const WARNING: &str = "the copy of the project has your keys and can reach the same hosts as your own stack, \
-        so the load may send real mail or payments; set node.egress = false to close its networks, or true to accept this";
-
     /// What the environment imposes on all runs.
     pub fn imposed() -> Option<Self> {
         std::env::var_os("VEIL_DOCKER_INTERNAL").is_some_and(|value| value == "1").then_some(Self::Confined)
@@ -63,7 +57,7 @@ impl Egress {
     /// The setting that closes the networks, if one does.
     pub fn closed_by(self) -> Option<&'static str> {
         match self {
-            Self::Unset | Self::Allowed => None,
+            Self::Allowed => None,
             Self::Denied => Some("node.egress is false"),
             Self::Confined => Some("VEIL_DOCKER_INTERNAL=1 overrides node.egress"),
         }
@@ -73,8 +67,8 @@ impl Egress {
     pub fn explain(self, error: DriverError) -> DriverError {
         let Some(why) = self.closed_by() else { return error };
         DriverError::new(format!(
-            "{error}\nnote: the services cannot reach other hosts, because {why}; one that downloads something when \
-             it starts needs node.egress = true"
+            "{error}\nnote: the services cannot reach other hosts or this machine, because {why}; a service that \
+             downloads something when it starts, or uses a server outside the project, needs node.egress = true"
         ))
     }
 }

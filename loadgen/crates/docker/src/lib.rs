@@ -18,6 +18,7 @@ mod freezer;
 mod generators;
 mod guard;
 mod health;
+mod helper;
 mod image;
 mod mount;
 mod network;
@@ -40,7 +41,7 @@ mod watchdog;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::DriverError;
 
-pub use self::compose::{DEFAULT_FILES, ServiceOutline, survey};
+pub use self::compose::{DEFAULT_FILES, ServiceOutline, measure_main, survey};
 pub use self::{cluster::ContainerCluster, network::agent::can_filter, start::Origin, watchdog::watch};
 
 /// What an entry point returns. With a plain `async fn`, the caller's crate would compile the engine's API again.

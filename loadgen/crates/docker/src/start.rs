@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::{join_all, try_join_all};
 use loadgen_cluster::{
     Containers, DriverError, MemberKind, NodeControl as _,
-    compose::ComposeOptions,
+    compose::{ComposeOptions, ConfigListener},
     spec::{Blueprint, DriverOptions, Layout, Placement, Runtime},
 };
 use loadgen_drivers::fabric::Fabric;
@@ -43,7 +43,7 @@ pub enum Origin {
     /// The image with this name.
     Image(String),
     /// A Compose project.
-    Compose(ComposeOptions),
+    Compose(ComposeOptions, Arc<dyn ConfigListener>),
 }
 
 impl ContainerCluster {
@@ -135,7 +135,7 @@ impl ContainerCluster {
             return Err(DriverError::new("a cluster needs at least one node"));
         }
         Storage::check(&options)?;
-        let is_compose = matches!(origin, Origin::Compose(_));
+        let is_compose = matches!(origin, Origin::Compose(..));
         let method = Method::choose(&options, &layout, is_compose).await?;
         let run = run_name(&options.folder);
         // Compose takes no capitals.
@@ -149,8 +149,8 @@ impl ContainerCluster {
             agents = Some(EarlyAgents::new(launcher));
         }
         let Topology { mut placements, endpoints, subnets, outside } = match &origin {
-            Origin::Compose(compose) => {
-                from_compose(&mut resources, compose, &layout, pace, agents.as_ref()).await?
+            Origin::Compose(compose, listener) => {
+                from_compose(&mut resources, (compose, &**listener), &layout, pace, agents.as_ref()).await?
             }
             _ => from_layout(&mut resources, &layout, method).await?,
         };
@@ -195,7 +195,7 @@ impl ContainerCluster {
         let factory = match origin {
             Origin::Executable => Some(Factory { resources: resources.clone(), image: None }),
             Origin::Image(name) => Some(Factory { resources: resources.clone(), image: Some(name) }),
-            Origin::Compose(_) => None,
+            Origin::Compose(..) => None,
         };
         let members = placements.iter().map(|placement| blueprint.member(placement)).collect();
         let is_self_contained = layout.is_self_contained;
@@ -300,7 +300,7 @@ async fn from_layout(
 /// Has Compose start all services, and takes their addresses.
 async fn from_compose(
     resources: &mut Resources,
-    compose: &ComposeOptions,
+    compose: (&ComposeOptions, &dyn ConfigListener),
     layout: &Layout,
     pace: &Pace,
     agents: Option<&EarlyAgents>,

@@ -4,11 +4,17 @@ use std::{
     fs::{self, File},
     io::{self, BufRead as _, BufReader, BufWriter, Write as _},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
-use loadgen_cluster::DriverError;
+use loadgen_cluster::{
+    DriverError,
+    compose::{ComposeOptions, ConfigListener},
+};
 use loadgen_record::{file, redaction};
-use loadgen_scenario::{Scenario, secrets::Secrets};
+use loadgen_scenario::{Custom, Scenario, secrets::Secrets};
+use parking_lot::Mutex;
+use serde_json::Value;
 
 use crate::RunError;
 
@@ -72,6 +78,36 @@ impl Redaction {
         drop(out);
         copy.persist(path)?.set_permissions(about.permissions())?;
         move_times(&path.with_extension("times"), &ends)
+    }
+}
+
+/// Adds the secrets of a Compose project to those of its run.
+#[derive(Debug)]
+pub(crate) struct SecretDiscovery {
+    custom: Mutex<Custom>,
+    project: ComposeOptions,
+    run: PathBuf,
+}
+
+impl SecretDiscovery {
+    /// Begins with the secrets of `.env`, which an error of Compose may quote.
+    pub(crate) fn new(custom: &Custom, project: &ComposeOptions, run: &Path) -> Arc<Self> {
+        let this = Self { custom: custom.clone().into(), project: project.clone(), run: run.to_owned() };
+        this.resolved(&Value::Null);
+        this.into()
+    }
+
+    /// The system, with the secrets that were found.
+    pub(crate) fn custom(&self) -> Custom {
+        self.custom.lock().clone()
+    }
+}
+
+impl ConfigListener for SecretDiscovery {
+    fn resolved(&self, config: &Value) {
+        let mut custom = self.custom.lock();
+        custom.discover_secrets(&self.project, config);
+        redaction::register(&self.run, custom.secrets());
     }
 }
 

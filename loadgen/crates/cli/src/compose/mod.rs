@@ -6,7 +6,6 @@ use std::{
     collections::BTreeMap,
     env, iter,
     path::{Component, Path, PathBuf},
-    sync::Arc,
     time::Duration,
 };
 
@@ -72,7 +71,7 @@ fn survey(file: &Path) -> anyhow::Result<Vec<ServiceOutline>> {
         has_programs: false,
         timeout: Duration::from_secs(120),
         egress: Egress::Denied,
-        resolved: Arc::default(),
+        unconfined: Vec::new(),
     };
     let program = env::current_exe().context("cannot find this executable")?;
     let services = super::runtime()?.block_on(loadgen_docker::survey(&options, &program));

@@ -6,6 +6,7 @@ mod cli;
 mod config;
 mod data;
 mod launch;
+mod measure;
 mod native;
 mod plan;
 mod recreate;
@@ -23,7 +24,7 @@ use bollard::query_parameters::ListNetworksOptions;
 use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError,
-    compose::{ComposeOptions, MissingPart},
+    compose::{ComposeOptions, ConfigListener, MissingPart},
     sdk,
     spec::DriverOptions,
 };
@@ -38,11 +39,17 @@ use self::{
 };
 pub use self::{
     cli::DEFAULT_FILES,
+    measure::main as measure_main,
     survey::{ServiceOutline, survey},
 };
 pub(crate) use self::{launch::Pace, plan::Container};
 use crate::{
-    engine::Engine, error::failed, guard::Guard, network::early::EarlyAgents, owner, storage::Storage,
+    engine::Engine,
+    error::failed,
+    guard::Guard,
+    network::{early::EarlyAgents, firewall::Firewall},
+    owner,
+    storage::Storage,
 };
 
 /// How often a start is repeated because another run has taken one of its subnets or ports in the meantime.
@@ -66,13 +73,14 @@ pub(crate) struct Project {
     /// The configuration of the services.
     services: Value,
     _guard: Guard,
+    _firewall: Option<Firewall>,
 }
 
 impl Project {
     /// Builds the images and starts the services. Those that disk faults hit get faulty disks. `ids` are those of the nodes.
     pub(crate) async fn up(
         engine: &Engine,
-        options: &ComposeOptions,
+        (options, listener): (&ComposeOptions, &dyn ConfigListener),
         driver: &DriverOptions,
         run: &str,
         ids: &[NodeId],
@@ -85,11 +93,11 @@ impl Project {
         let scratch = guard.scratch().to_owned();
         let cli = Cli::find(engine, options, &driver.program, &driver.folder, &name, &scratch).await?;
         let (mut config, profiles) = cli.resolve().await?;
-        options.resolved.get_or_init(|| config.clone());
+        listener.resolved(&config);
         describe_external_networks(engine, &mut config).await;
         let mut retries = 0..RETRIES;
-        let (mut plan, store, (data, storage)) = loop {
-            let store = Store::create(engine, &name, &labels).await?;
+        let (mut plan, store, ((data, storage), _firewall)) = loop {
+            let store = Store::create(engine, &name, run).await?;
             let inputs = Inputs {
                 project: &name,
                 original: &cli.original_name(),
@@ -98,8 +106,10 @@ impl Project {
                 profiles: &profiles,
                 external: options.external,
                 egress: options.egress,
+                unconfined: &options.unconfined,
                 store: &store.path,
                 is_special: store::is_special,
+                has_socket: store::has_socket,
                 resolve: store::resolve,
                 exists: Path::exists,
                 is_free,
@@ -116,16 +126,20 @@ impl Project {
                 loadgen_console::aside(format_args!("warning: {warning}"));
             }
             guard.is_starting = true;
+            store.fill(&plan.seeds, &driver.program, options.timeout).await?;
             build::all(&cli, &plan, &scratch).await?;
             if let Some(root) = &driver.assertions {
                 native::replace(engine, &cli, &mut plan, &labels, root).await?;
             }
-            store.fill(&plan.seeds, options.timeout).await?;
             let starting = async {
                 let launch = Launch::create(engine, &cli, &plan, pace, ids, agents).await?;
                 let prepared = data::prepare(engine, &plan, &store.path, driver, ids).await?;
+                let firewall = match &plan.closed_networks[..] {
+                    [] => None,
+                    networks => Some(Firewall::close(engine, &driver.program, run, networks).await?),
+                };
                 launch.start_all(options.timeout).await?;
-                Ok::<_, DriverError>(prepared)
+                Ok::<_, DriverError>((prepared, firewall))
             };
             match starting.await {
                 Ok(started) => break (plan, store.path.clone(), started),
@@ -147,7 +161,18 @@ impl Project {
         let Plan { subnets, gateways, nodes, others, .. } = plan;
         let subnets = subnets.iter().map(IpNet::to_string).collect();
         Ok((
-            Self { name, subnets, gateways, nodes, others, data, missing_parts, services, _guard: guard },
+            Self {
+                name,
+                subnets,
+                gateways,
+                nodes,
+                others,
+                data,
+                missing_parts,
+                services,
+                _guard: guard,
+                _firewall,
+            },
             storage,
         ))
     }

@@ -4,22 +4,13 @@
 
 use std::{
     collections::BTreeMap,
-    io,
     net::IpAddr,
     path::{Path, PathBuf},
-    pin::Pin,
-    process::Stdio,
-    sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
 
-use bollard::{
-    container::LogOutput,
-    models::{ContainerCreateBody, HostConfig},
-    query_parameters::AttachContainerOptionsBuilder,
-};
-use futures_util::TryStreamExt as _;
-use loadgen_cluster::{DriverError, error::at_path};
+use bollard::models::HostConfig;
+use loadgen_cluster::DriverError;
 use loadgen_sandbox::network::{
     Host,
     agent::{Place, Setup},
@@ -28,29 +19,25 @@ use loadgen_sandbox::network::{
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
-    process::Command,
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     sync::{mpsc, oneshot},
     time::timeout,
 };
-use tokio_util::io::StreamReader;
 use veil_types::NodeId;
 
 use crate::{
     Boxed,
-    definition::{confined, create_container, no_health_check},
+    definition::confined,
     engine::Engine,
-    error::{EngineError, failed},
-    image, owner,
+    error::EngineError,
+    helper::{Helper, container_name},
+    image,
 };
 
-const ARGUMENTS: [&str; 3] = ["server", "--config", "@links"];
 /// The memory of an agent's container, bytes. It holds the packets in flight.
 const MEMORY: u64 = 1 << 30;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// An agent's standard input and output.
-type Streams = (Pin<Box<dyn AsyncWrite + Send>>, Pin<Box<dyn AsyncRead + Send>>);
 /// A message, and where its answer goes.
 type Call = (Value, oneshot::Sender<Result<Value, String>>);
 
@@ -115,66 +102,31 @@ impl Launcher {
         host: Host,
         hosts: &BTreeMap<NodeId, Host>,
     ) -> Result<(Agent, Vec<IpAddr>), DriverError> {
-        let (streams, place) = match &self.image {
-            Some(image) => (self.start_container(image, target).await?, Place::Current),
-            None => {
-                let place = target.map_or(Place::New, |target| Place::Process(target.pid, target.address));
-                (self.start_process().map_err(at_path(&self.program))?, place)
-            }
+        let network = target.map_or_else(|| "none".to_owned(), |target| format!("container:{}", target.name));
+        let helper = self.start("links", network).await?;
+        let place = match &self.image {
+            Some(_) => Place::Current,
+            None => target.map_or(Place::New, |target| Place::Process(target.pid, target.address)),
         };
         let (calls, incoming) = mpsc::unbounded_channel();
-        tokio::spawn(exchange(streams, incoming));
+        tokio::spawn(exchange(helper, incoming));
         let agent = Agent { container: target.map_or("containers", |target| target.name).to_owned(), calls };
         let observed = self.observes_calls.then(|| hosts.iter().map(|(id, host)| (*host, *id)).collect());
         let link_local = agent.call(Setup { place, host, seed: self.seed, observed }).await?;
         Ok((agent, link_local))
     }
 
-    fn start_process(&self) -> io::Result<Streams> {
-        let mut command = Command::new(&self.program);
-        // After a Ctrl-C at the terminal, the run still needs it to heal.
-        command.args(ARGUMENTS).stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        let mut child = command.spawn()?;
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
-        Ok((Box::pin(input), Box::pin(output)))
-    }
-
-    async fn start_container(&self, image: &str, target: Option<Target<'_>>) -> Result<Streams, DriverError> {
-        static STARTED: AtomicU64 = AtomicU64::new(1);
-        let name = format!("veil-{}-links{}", self.run, STARTED.fetch_add(1, Ordering::Relaxed));
-        let body = ContainerCreateBody {
-            image: Some(image.to_owned()),
-            cmd: Some(ARGUMENTS.map(str::to_owned).to_vec()),
-            // Other users do not get the capabilities.
-            user: Some("0".to_owned()),
-            labels: Some(owner::labels(&self.run)),
-            open_stdin: Some(true),
-            // However the run ends, standard input closes, the agent exits, and the engine removes it.
-            stdin_once: Some(true),
-            healthcheck: Some(no_health_check()),
-            host_config: Some(HostConfig {
-                auto_remove: Some(true),
-                cap_add: Some(["NET_ADMIN", "NET_RAW"].map(str::to_owned).to_vec()),
-                network_mode: Some(
-                    target.map_or_else(|| "none".to_owned(), |target| format!("container:{}", target.name)),
-                ),
-                ..confined(MEMORY)
-            }),
-            ..ContainerCreateBody::default()
+    /// Starts a helper that can configure networks. As a container, it has this `network` mode.
+    pub(super) async fn start(&self, role: &str, network: String) -> Result<Helper, DriverError> {
+        let Some(image) = &self.image else { return Helper::process(&self.program, role) };
+        let settings = HostConfig {
+            auto_remove: Some(true),
+            cap_add: Some(["NET_ADMIN", "NET_RAW"].map(str::to_owned).to_vec()),
+            network_mode: Some(network),
+            ..confined(MEMORY)
         };
-        create_container(&self.engine, &name, body).await?;
-        let docker = &self.engine.docker;
-        let streams = AttachContainerOptionsBuilder::default().stdin(true).stdout(true).stream(true).build();
-        let attached = docker
-            .attach_container(&name, Some(streams))
+        Helper::container(&self.engine, image, &self.run, (role, &container_name(&self.run, role)), settings)
             .await
-            .map_err(failed(format!("attach to {name}")))?;
-        docker
-            .start_container(&name, None)
-            .await
-            .map_err(failed(format!("start {name}, which injects network faults")))?;
-        let output = attached.output.map_ok(LogOutput::into_bytes).map_err(io::Error::other);
-        Ok((attached.input, Box::pin(StreamReader::new(output))))
     }
 }
 
@@ -201,7 +153,10 @@ impl Agent {
 }
 
 /// Sends calls and returns their answers, until either side ends.
-async fn exchange((mut input, output): Streams, mut calls: mpsc::UnboundedReceiver<Call>) -> Option<()> {
+async fn exchange(
+    Helper { mut input, output }: Helper,
+    mut calls: mpsc::UnboundedReceiver<Call>,
+) -> Option<()> {
     let pending = parking_lot::Mutex::new(BTreeMap::<u64, oneshot::Sender<Result<Value, String>>>::new());
     let writing = async {
         let mut number = 0;

@@ -3,6 +3,7 @@
 pub(super) mod agent;
 mod blackhole;
 pub(super) mod early;
+pub(super) mod firewall;
 pub(super) mod hosts;
 pub(super) mod kernel;
 pub(super) mod probe;

@@ -3,6 +3,7 @@
 
 pub mod agent;
 mod connections;
+pub mod firewall;
 mod forwarder;
 mod handle;
 mod interceptor;

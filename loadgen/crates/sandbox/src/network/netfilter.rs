@@ -1,4 +1,4 @@
-//! The requests of nfnetlink that pass packets to user space: rules of nftables, and the queue that they lead to.
+//! The requests of nfnetlink: rules of nftables, and the queue through which they pass packets to user space.
 
 use std::{
     io,
@@ -32,6 +32,9 @@ const OPENING: [u8; 2] = [0x02, 0xc2];
 
 // From linux/netfilter/nf_tables.h. The attributes of an expression are numbered from 1; see `fields`.
 const NFTA_TABLE: u16 = 1;
+const NFTA_TABLE_FLAGS: u16 = 2;
+/// The table is removed with the socket that has created it.
+const NFT_TABLE_F_OWNER: i32 = 2;
 const NFTA_CHAIN_NAME: u16 = 3;
 const NFTA_CHAIN_HOOK: u16 = 4;
 const NFTA_RULE_CHAIN: u16 = 2;
@@ -61,30 +64,69 @@ impl Direction {
 pub(super) struct Rules {
     socket: OwnedFd,
     is_ipv6: bool,
+    table: String,
 }
 
 impl Rules {
     /// Creates the table, which queues nothing yet.
     pub(super) fn create(is_ipv6: bool) -> io::Result<Self> {
-        let this = Self { socket: open()?, is_ipv6 };
+        let this = Self { socket: open()?, is_ipv6, table: TABLE.to_owned() };
         let mut batch = this.request(libc::NFT_MSG_NEWTABLE, &[]);
         for direction in [Direction::In, Direction::Out] {
-            let hook = attribute(NFTA_CHAIN_HOOK, &fields(&[number(direction.hook()), number(PRIORITY)]));
-            batch.extend(
-                this.request(libc::NFT_MSG_NEWCHAIN, &[text(NFTA_CHAIN_NAME, direction.chain()), hook]),
-            );
+            batch.extend(this.base_chain(direction.chain(), direction.hook(), PRIORITY));
         }
         batch.extend(this.request(libc::NFT_MSG_NEWCHAIN, &[text(NFTA_CHAIN_NAME, QUEUE_CHAIN)]));
         // More kernels have the target of iptables than `nft_queue`. This is `xt_NFQ_info_v3`: one queue, which packets
         // bypass if nobody listens.
         let options = [QUEUE, 1, 1, 0].map(u16::to_ne_bytes).concat();
         let enqueue = [
-            expression("meta", &[number(libc::NFT_REG_1), number(libc::NFT_META_MARK)]),
-            compare(libc::NFT_CMP_NEQ, &MARK.to_ne_bytes()),
+            has_meta(libc::NFT_META_MARK, libc::NFT_CMP_NEQ, &MARK.to_ne_bytes()),
             expression("target", &[name("NFQUEUE"), number(3), options]),
         ];
         batch.extend(this.rule(QUEUE_CHAIN, &enqueue));
         this.commit(&batch).map(|()| this)
+    }
+
+    /// Creates a table that drops what hosts behind these bridges begin with this machine, or send through it.
+    pub(super) fn firewall(is_ipv6: bool, bridges: &[String]) -> io::Result<Self> {
+        let this = Self {
+            socket: open()?,
+            is_ipv6,
+            table: format!("veil-{}", bridges.first().map_or("", |name| name)),
+        };
+        let owner = attribute(NFTA_TABLE_FLAGS, &number(NFT_TABLE_F_OWNER));
+        let mut batch = this.request(libc::NFT_MSG_NEWTABLE, &[owner]);
+        batch.extend(this.base_chain("input", libc::NF_INET_LOCAL_IN, 0));
+        batch.extend(this.base_chain("forward", libc::NF_INET_FORWARD, 0));
+        // Not by connection tracking, which would take a connection that a fault has reset for one of the container.
+        let (register, syn, ack) = (number(libc::NFT_REG_1), 0x02, 0x10);
+        let [mask, xor] = [syn | ack, 0].map(|flags| attribute(NFTA_DATA_VALUE, &[flags]));
+        let opens_tcp = [
+            has_meta(libc::NFT_META_L4PROTO, libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]),
+            load(libc::NFT_PAYLOAD_TRANSPORT_HEADER, TCP_FLAGS, 1),
+            expression("bitwise", &[register.clone(), register.clone(), number(1), mask, xor]),
+            compare(libc::NFT_CMP_EQ, &[syn]),
+        ];
+        let begins_udp = [
+            has_meta(libc::NFT_META_L4PROTO, libc::NFT_CMP_EQ, &[libc::IPPROTO_UDP as u8]),
+            expression("ct", &[register, number(libc::NFT_CT_DIRECTION)]),
+            compare(libc::NFT_CMP_EQ, &[0]),
+        ];
+        for bridge in bridges.iter().map(|bridge| name(bridge)) {
+            let leaves = has_meta(libc::NFT_META_OIFNAME, libc::NFT_CMP_NEQ, &bridge);
+            for (chain, condition) in
+                [("input", opens_tcp.concat()), ("input", begins_udp.concat()), ("forward", leaves)]
+            {
+                let source = has_meta(libc::NFT_META_IIFNAME, libc::NFT_CMP_EQ, &bridge);
+                batch.extend(this.rule(chain, &[source, condition, verdict(&[number(libc::NF_DROP)])]));
+            }
+        }
+        this.commit(&batch).map(|()| this)
+    }
+
+    fn base_chain(&self, chain: &str, hook: i32, priority: i32) -> Vec<u8> {
+        let hook = attribute(NFTA_CHAIN_HOOK, &fields(&[number(hook), number(priority)]));
+        self.request(libc::NFT_MSG_NEWCHAIN, &[text(NFTA_CHAIN_NAME, chain), hook])
     }
 
     /// Queues exactly the packets from or to these addresses. With `ports`, also those of the local TCP servers on them,
@@ -97,7 +139,6 @@ impl Rules {
     ) -> io::Result<()> {
         let (source, length) = if self.is_ipv6 { (8, 16) } else { (12, 4) };
         let offset = if direction == Direction::In { source } else { source + length };
-        let verdict = attribute(NFTA_DATA_VERDICT, &fields(&[number(libc::NFT_GOTO), name(QUEUE_CHAIN)]));
         let mut batch = self.request(libc::NFT_MSG_DELRULE, &[text(NFTA_RULE_CHAIN, direction.chain())]);
         let addresses = addresses.iter().filter(|address| address.is_ipv6() == self.is_ipv6);
         let mut conditions = Vec::from_iter(
@@ -110,7 +151,7 @@ impl Rules {
             conditions.extend(OPENING.map(|flags| is_tcp_with(TCP_FLAGS, &[flags])));
         }
         for condition in conditions {
-            let jump = expression("immediate", &[number(libc::NFT_REG_VERDICT), verdict.clone()]);
+            let jump = verdict(&[number(libc::NFT_GOTO), name(QUEUE_CHAIN)]);
             batch.extend(self.rule(direction.chain(), &[condition, jump]));
         }
         self.commit(&batch)
@@ -124,7 +165,7 @@ impl Rules {
     fn request(&self, kind: i32, attributes: &[Vec<u8>]) -> Vec<u8> {
         let family = if self.is_ipv6 { libc::NFPROTO_IPV6 } else { libc::NFPROTO_IPV4 };
         let flags = if kind == libc::NFT_MSG_DELRULE { 0 } else { libc::NLM_F_CREATE };
-        let body = [vec![family as u8, 0, 0, 0], text(NFTA_TABLE, TABLE), attributes.concat()];
+        let body = [vec![family as u8, 0, 0, 0], text(NFTA_TABLE, &self.table), attributes.concat()];
         message(((libc::NFNL_SUBSYS_NFTABLES << 8) | kind) as u16, flags, &body.concat())
     }
 
@@ -280,17 +321,27 @@ fn expression(kind: &str, values: &[Vec<u8>]) -> Vec<u8> {
 
 /// The expressions that match a value in a header.
 fn has(header: i32, offset: i32, value: &[u8]) -> Vec<u8> {
-    let load = expression("payload", &[libc::NFT_REG_1, header, offset, value.len() as i32].map(number));
-    [load, compare(libc::NFT_CMP_EQ, value)].concat()
+    [load(header, offset, value.len()), compare(libc::NFT_CMP_EQ, value)].concat()
+}
+
+fn load(header: i32, offset: i32, length: usize) -> Vec<u8> {
+    expression("payload", &[libc::NFT_REG_1, header, offset, length as i32].map(number))
+}
+
+fn has_meta(key: i32, operator: i32, value: &[u8]) -> Vec<u8> {
+    [expression("meta", &[libc::NFT_REG_1, key].map(number)), compare(operator, value)].concat()
 }
 
 fn is_tcp_with(offset: i32, value: &[u8]) -> Vec<u8> {
     [
-        expression("meta", &[libc::NFT_REG_1, libc::NFT_META_L4PROTO].map(number)),
-        compare(libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]),
+        has_meta(libc::NFT_META_L4PROTO, libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]),
         has(libc::NFT_PAYLOAD_TRANSPORT_HEADER, offset, value),
     ]
     .concat()
+}
+
+fn verdict(values: &[Vec<u8>]) -> Vec<u8> {
+    expression("immediate", &[number(libc::NFT_REG_VERDICT), attribute(NFTA_DATA_VERDICT, &fields(values))])
 }
 
 fn compare(operator: i32, value: &[u8]) -> Vec<u8> {

@@ -27,6 +27,7 @@ use crate::{
     template::{Template, command, commands},
 };
 
+const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
 const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
 /// Builds and pulls can be slow.
@@ -54,10 +55,13 @@ table! {
         /// the services that [a hunt and chaos hit](../testing/compose.md#faults-on-any-service); `["*"]` for all
         targets: Option<Vec<String>> = list(text()).read(targets).optional()
             .by_default("all for a hunt, the nodes for chaos").only_for(Scope::Compose);
-        /// what the run gets for Compose's writable bind mounts and external resources
-        external: External = named(EXTERNAL).or("shared").only_for(Scope::Compose);
-        /// whether Compose's services can [reach other hosts](../testing/compose.md#outbound-traffic)
-        egress: Option<bool> = flag().optional().by_default("true, with a warning").only_for(Scope::Compose);
+        /// what the run gets for Compose's [writable bind mounts and external resources](../testing/compose.md#bind-mounts-and-external-resources)
+        external: External = named(EXTERNAL).or("copy").only_for(Scope::Compose);
+        /// whether Compose's services can [reach other hosts and this machine](../testing/compose.md#outbound-traffic)
+        egress: bool = flag().or(false).only_for(Scope::Compose);
+        /// the services that may [open the copy](../testing/compose.md#services-that-open-the-copy), for example with Docker's socket
+        unconfined: Option<Vec<String>> = list(text()).read(|list: &Item| strings(list, SERVICES)).optional()
+            .by_default("none").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
         compose_timeout: Duration = positive_duration().or(COMPOSE_TIMEOUT).only_for(Scope::Compose);
         /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
@@ -462,7 +466,6 @@ fn has_twins(names: &[String]) -> bool {
 /// Reads the Compose project, if there is one. Its paths are still relative, and it has no variables yet.
 fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
     const FILES: &str = "the path of a Compose file, or a list of them";
-    const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
     let Some(item) = keys.compose() else {
         return match NodeKeys::table().given(Scope::Compose, keys) {
             Some(item) => Err(item.invalid("given without node.compose", "no such key")),
@@ -487,12 +490,8 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
         has_programs: false,
         external: keys.external()?,
         timeout: keys.compose_timeout()?,
-        egress: match keys.egress()? {
-            None => Egress::Unset,
-            Some(true) => Egress::Allowed,
-            Some(false) => Egress::Denied,
-        },
-        resolved: Default::default(),
+        egress: if keys.egress()? { Egress::Allowed } else { Egress::Denied },
+        unconfined: keys.unconfined()?.unwrap_or_default(),
     }))
 }
 

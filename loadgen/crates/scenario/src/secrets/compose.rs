@@ -41,8 +41,8 @@ const MAX_FILE: u64 = 64 << 10;
 
 impl Secrets {
     /// The secrets of a project, where the names that these were marked with count too.
-    pub(crate) fn of_project(self, project: &ComposeOptions) -> Vec<String> {
-        Search { names: self.names, ..Search::default() }.run(project)
+    pub(crate) fn of_project(self, project: &ComposeOptions, config: &Value) -> Vec<String> {
+        Search { names: self.names, ..Search::default() }.run(project, config)
     }
 }
 
@@ -63,8 +63,7 @@ struct Search {
 }
 
 impl Search {
-    fn run(mut self, project: &ComposeOptions) -> Vec<String> {
-        let config = project.resolved.get().unwrap_or(&Value::Null);
+    fn run(mut self, project: &ComposeOptions, config: &Value) -> Vec<String> {
         let folder = project.files[0].with_file_name("");
         // A variable may be interpolated where nothing names it.
         let mut variables = BTreeMap::from_iter(read(&folder.join(".env")).lines().filter_map(assignment));
@@ -275,7 +274,7 @@ mod tests {
         let custom = scenario.cluster.custom.as_mut().unwrap();
         custom.folder = folder.path().to_owned();
         let project = custom.compose().unwrap().unwrap();
-        project.resolved.get_or_init(|| json!({
+        let config = json!({
             "services": { "shop": {
                 "environment": {
                     "URL": "pg://anna:hushC@db", "STRIPE_KEY": "hushD", "PIN": "hushE", "UNSET_TOKEN": null,
@@ -290,8 +289,8 @@ mod tests {
                 "healthcheck": { "test": ["CMD-SHELL", "mysqladmin -phushJ; curl -u a:hushK -H 'X-Token: hushL'"] },
             } },
             "secrets": { "a": { "file": "pem" }, "b": { "environment": "OTHER" }, "c": { "external": true } },
-        }));
-        custom.discover_secrets(&project);
+        });
+        custom.discover_secrets(&project, &config);
         assert!(custom.vars().is_empty() && !scenario.to_redacted_toml().contains("hush"));
         let secrets = Scenario::parse(&scenario.to_toml(), "test").unwrap().cluster.custom.unwrap().secrets();
         for end in "A B C D E F G H I J K L Line1 Line2 0123456789abcdefgh".split(' ') {

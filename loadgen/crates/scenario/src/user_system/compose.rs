@@ -1,7 +1,5 @@
 //! The Compose project of a scenario.
 
-use std::sync::Arc;
-
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
 use super::Custom;
@@ -43,21 +41,15 @@ impl Custom {
     /// Whether the services of its Compose project can reach other hosts.
     #[doc(hidden)]
     pub fn egress(&self) -> Egress {
-        let stated = self.node.compose.as_ref().map(|read| read.egress);
-        self.node.source.project().and(Egress::imposed().or(stated)).unwrap_or_default()
+        let stated = self.node.compose.as_ref().map_or(Egress::Denied, |read| read.egress);
+        self.node.source.project().map_or(Egress::Allowed, |_| Egress::imposed().unwrap_or(stated))
     }
 
     /// Whether its Compose project writes to the originals of bind mounts and external volumes.
     #[doc(hidden)]
     pub fn shares_data(&self) -> bool {
         self.node.source.project().is_some()
-            && self.node.compose.as_ref().is_none_or(|read| read.external == External::Shared)
-    }
-
-    /// The warning about egress, for a command that does not show those of its runs.
-    #[doc(hidden)]
-    pub fn egress_warning(&self) -> Option<&'static str> {
-        (self.node.source.project().is_some() && self.egress() == Egress::Unset).then_some(Egress::WARNING)
+            && self.node.compose.as_ref().is_some_and(|read| read.external == External::Shared)
     }
 
     /// The Compose project, if the nodes are its services.
@@ -77,10 +69,10 @@ impl Custom {
             env: self.preparation()?.1,
             local_ports: self.local_ports(),
             has_programs: self.has_programs(),
-            external: read.map_or(External::Shared, |read| read.external),
+            external: read.map_or(External::Copy, |read| read.external),
             timeout: read.map_or(COMPOSE_TIMEOUT, |read| read.timeout),
             egress: self.egress(),
-            resolved: Arc::default(),
+            unconfined: read.map(|read| read.unconfined.clone()).unwrap_or_default(),
         }))
     }
 }

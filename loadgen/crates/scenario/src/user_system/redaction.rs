@@ -28,10 +28,10 @@ impl Custom {
         self.tables().secrets()
     }
 
-    /// Adds the secrets of its Compose project to its [own](Self::secrets).
+    /// Adds the secrets of its Compose project to its [own](Self::secrets). `config` is the resolved configuration, or null.
     #[doc(hidden)]
-    pub fn discover_secrets(&mut self, project: &ComposeOptions) {
-        let found = self.secrets().of_project(project);
+    pub fn discover_secrets(&mut self, project: &ComposeOptions, config: &serde_json::Value) {
+        let found = self.secrets().of_project(project, config);
         let vars = self.verbatim.entry("vars").or_insert_with(|| toml::Table::new().into());
         if let Some(vars) = vars.as_table_mut() {
             vars.insert(DISCOVERED.to_owned(), found.into());

@@ -1,10 +1,10 @@
 //! Hides a copy from reverse proxies that watch the engine, which would send it the user's own requests.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
 use serde_json::Value;
 
-use super::{Inputs, Table, egress, ports};
+use super::{Inputs, Table, confinement::is_engine_socket, mounts, ports};
 use crate::compose::config::{items, text};
 
 /// Each is the first word of its labels.
@@ -39,8 +39,10 @@ pub(super) fn hide(services: &mut Table, inputs: &Inputs, warnings: &mut BTreeSe
 fn runs(proxy: &str, name: &str, service: &Value) -> bool {
     let settings = service.to_string().to_lowercase();
     let signs = ["providers.docker", "providers_docker", "docker_host", "docker-proxy", "socket-proxy"];
+    let mut sources = items(&service["volumes"]).iter().filter_map(mounts::source);
     format!("{name} {} {}", service["image"], service["build"]).contains(proxy)
-        && (egress::sockets(service).next().is_some() || signs.iter().any(|sign| settings.contains(sign)))
+        && (sources.any(|(path, _)| is_engine_socket(Path::new(path)))
+            || signs.iter().any(|sign| settings.contains(sign)))
 }
 
 fn remove_labels(proxy: &str, service: &mut Value) {

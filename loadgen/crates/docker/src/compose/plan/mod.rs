@@ -1,7 +1,7 @@
 //! Turns a resolved configuration into that of a private copy, which can run beside the original. No I/O.
 
+mod confinement;
 mod discovery;
-mod egress;
 mod mounts;
 mod networks;
 mod ports;
@@ -43,10 +43,14 @@ pub(super) struct Inputs<'a> {
     pub(super) profiles: &'a [String],
     pub(super) external: External,
     pub(super) egress: Egress,
+    /// The services that may open the copy.
+    pub(super) unconfined: &'a [String],
     /// The folder for private copies of data.
     pub(super) store: &'a Path,
     /// Whether a path is a socket, a device or the like, which cannot be copied.
     pub(super) is_special: fn(&Path) -> bool,
+    /// Whether a path is a socket, or a folder with one.
+    pub(super) has_socket: fn(&Path) -> bool,
     /// Resolves symbolic links, which would lead out of a copy and back to the original.
     pub(super) resolve: fn(&Path) -> PathBuf,
     pub(super) exists: fn(&Path) -> bool,
@@ -107,11 +111,13 @@ pub(super) struct Plan {
     pub(super) others: Vec<Container>,
     pub(super) subnets: Vec<IpNet>,
     pub(super) gateways: Vec<IpAddr>,
+    /// The names of the networks from which this machine must not be reached.
+    pub(super) closed_networks: Vec<String>,
     /// What the store has to hold, each under its index.
     pub(super) seeds: Vec<Seed>,
     /// The private tag for each image that the project builds, by its canonical name.
     pub(super) tags: BTreeMap<String, String>,
-    /// What the run still shares with others, or does differently.
+    /// What the run does differently.
     pub(super) warnings: BTreeSet<String>,
 }
 
@@ -119,6 +125,11 @@ pub(super) struct Plan {
 pub(super) enum PlanError {
     #[error("node.services: there is no service {service}; the Compose project has {known}")]
     UnknownService { service: String, known: String },
+    #[error(
+        "the copy of the project could reach your data or other hosts: {openings}. Remove these settings for the test, or \
+         allow them with node.unconfined = {services:?}"
+    )]
+    Unconfined { openings: String, services: Vec<String> },
     #[error("node.services names {0} more often than it has replicas; raise its deploy.replicas")]
     TooFewReplicas(String),
     #[error(
@@ -150,9 +161,13 @@ impl Plan {
         discovery::hide(&mut services, inputs, &mut plan.warnings);
         plan.tags = services::tag_builds(&mut services, inputs);
         mounts::isolate(&mut plan, &mut services, inputs);
-        plan.others = services::isolate(&mut services, inputs, &mut plan.warnings);
+        services::redirect_references(&mut services);
+        confinement::check(&services, &plan.config["volumes"], inputs)?;
+        plan.others = services::isolate(&mut services, inputs);
         networks::isolate(&mut plan, &mut services, inputs)?;
-        egress::warn(&mut plan, &services, inputs.egress);
+        if inputs.egress.closed_by().is_some() {
+            services.values_mut().for_each(confinement::close);
+        }
         plan.config["services"] = json!(services);
         for service in inputs.nodes {
             let index = plan.others.iter().position(|container| container.service == *service);

@@ -1,7 +1,8 @@
-//! Gives a project private volumes, and replaces or reports what it can write to outside them.
+//! Gives a project private volumes, and replaces what it can write to outside them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt,
     path::{Path, PathBuf},
 };
 
@@ -11,13 +12,20 @@ use serde_json::{Value, json};
 use super::{Inputs, Plan, Table, external_name, table};
 use crate::compose::config::{items, items_mut, take, text};
 
-const REMEDY: &str = "set node.external to \"copy\" or \"empty\" to leave it untouched";
-
 /// Data of the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::compose) enum Data {
     Path(PathBuf),
     Volume(String),
+}
+
+impl fmt::Display for Data {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Path(path) => path.display().fmt(f),
+            Self::Volume(name) => write!(f, "the volume {name}"),
+        }
+    }
 }
 
 /// The initial content of a private folder or file.
@@ -31,7 +39,7 @@ pub(in crate::compose) struct Seed {
 }
 
 impl Seed {
-    fn new(from: Data, is_empty: bool) -> Self {
+    pub(in crate::compose) fn new(from: Data, is_empty: bool) -> Self {
         Self { from, is_empty, mount_points: Vec::new() }
     }
 }
@@ -51,10 +59,15 @@ pub(super) fn source(mount: &Value) -> Option<(&str, bool)> {
 }
 
 /// The folder behind a volume that is a bind mount.
-fn device(volume: &Value) -> Option<PathBuf> {
+pub(super) fn device(volume: &Value) -> Option<PathBuf> {
     let options = &volume["driver_opts"];
     let is_bind = text(&options["o"]).split(',').any(|option| matches!(option.trim(), "bind" | "rbind"));
     is_bind.then(|| text(&options["device"]).into())
+}
+
+/// Whether a path belongs to the running system, or contains the copies.
+pub(super) fn cannot_be_copied(path: &Path, inputs: &Inputs) -> bool {
+    (inputs.is_special)(path) || inputs.store.starts_with(path)
 }
 
 pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) {
@@ -70,15 +83,8 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) {
     let devices: Vec<_> = written.iter().filter_map(|key| device(volumes.get(*key)?)).map(resolve).collect();
     // A folder sorts before what is in it, which then shares its copy.
     for path in binds.map(resolve).chain(devices.clone()).collect::<BTreeSet<_>>() {
-        let shown = path.display();
-        if (inputs.is_special)(&path) || inputs.store.starts_with(&path) {
-            plan.warnings
-                .insert(format!("the run can write to the bind mount {shown}, which cannot be copied"));
-        } else if private(&plan.seeds, &path, inputs).is_some() {
-            continue;
-        } else if inputs.external == External::Shared && !devices.contains(&path) {
-            plan.warnings.insert(format!("the run can write to the bind mount {shown}; {REMEDY}"));
-        } else {
+        let is_shared = inputs.external == External::Shared && !devices.contains(&path);
+        if !is_shared && !cannot_be_copied(&path, inputs) && private(&plan.seeds, &path, inputs).is_none() {
             plan.seeds.push(Seed::new(Data::Path(path), inputs.external == External::Empty));
         }
     }
@@ -134,10 +140,7 @@ fn isolate_volume(plan: &mut Plan, key: &str, volume: &mut Value, is_written: bo
     if let Some(name) = external_name(key, volume) {
         match inputs.external {
             _ if !is_written => return,
-            External::Shared => {
-                plan.warnings.insert(format!("the run can write to the external volume {name}; {REMEDY}"));
-                return;
-            }
+            External::Shared => return,
             External::Copy => {
                 let device = inputs.stored(plan.seeds.len()).display().to_string();
                 volume["driver_opts"] = json!({ "type": "none", "o": "bind", "device": device });

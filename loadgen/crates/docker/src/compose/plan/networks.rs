@@ -26,10 +26,6 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) ->
             let external = external_name(key, &network).filter(|_| inputs.external == External::Shared);
             match (external, inputs.egress.closed_by().filter(|_| network["internal"] != true)) {
                 (Some(name), None) => {
-                    plan.warnings.insert(format!(
-                        "the run joins the external network {name}, where it can reach other containers and answer to their \
-                         names; set node.external to \"copy\" or \"empty\" for a private one"
-                    ));
                     shared.insert(key.clone(), json!({ "external": true, "name": name }));
                     continue;
                 }
@@ -54,6 +50,7 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) ->
         make_bridge(plan, key, network);
         if inputs.egress.closed_by().is_some() {
             network["internal"] = true.into();
+            plan.closed_networks.push(text(&network["name"]).to_owned());
         }
         choose_subnets(plan, key, network, services, &mut taken, inputs)?;
         for pool in items_mut(&mut network["ipam"], "config") {

@@ -1,6 +1,6 @@
 //! Chooses the services that run, and gives their containers and images private names.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -69,16 +69,11 @@ pub(super) fn tag_builds(services: &mut Table, inputs: &Inputs) -> BTreeMap<Stri
 }
 
 /// Makes each replica a service, so that it can have a fixed address. Returns the containers, still without addresses.
-pub(super) fn isolate(
-    services: &mut Table,
-    inputs: &Inputs,
-    warnings: &mut BTreeSet<String>,
-) -> Vec<Container> {
+pub(super) fn isolate(services: &mut Table, inputs: &Inputs) -> Vec<Container> {
     let originals = std::mem::take(services);
     let mut containers = Vec::new();
     for (key, original) in &originals {
         let mut service = original.clone();
-        redirect_references(key, &mut service, &originals, warnings);
         inputs.label(&mut service);
         if matches!(text(&service["network_mode"]), "" | "bridge" | "default") {
             take(&mut service, "network_mode");
@@ -142,27 +137,19 @@ fn add_alias(service: &mut Value, alias: &str) {
 }
 
 /// A reference to a `container_name` of the project would reach the user's own stack, so it names the service instead.
-fn redirect_references(key: &str, service: &mut Value, all: &Table, warnings: &mut BTreeSet<String>) {
-    let mut redirect = |reference: &mut Value, field: &str, prefix: &str| {
+pub(super) fn redirect_references(services: &mut Table) {
+    let all = services.clone();
+    let redirect = |reference: &mut Value, prefix: &str| {
         let Some(target) = text(reference).strip_prefix("container:") else { return };
         let (name, mode) = target.split_at(target.find(':').unwrap_or(target.len()));
         if let Some((owner, _)) = all.iter().find(|(_, other)| other["container_name"] == name) {
             *reference = format!("{prefix}{owner}{mode}").into();
-        } else {
-            warnings.insert(format!(
-                "{key} can change the container {name}, which is not the run's, through {field}"
-            ));
         }
     };
-    for field in NAMESPACES {
-        if let Some(reference) = service.get_mut(field) {
-            redirect(reference, field, "service:");
+    for service in services.values_mut() {
+        for field in NAMESPACES {
+            service.get_mut(field).into_iter().for_each(|reference| redirect(reference, "service:"));
         }
-    }
-    items_mut(service, "volumes_from").for_each(|reference| redirect(reference, "volumes_from", ""));
-    if service["network_mode"] == "host" {
-        warnings.insert(format!(
-            "{key} has network_mode: host, so it shares this machine's ports and takes no network faults"
-        ));
+        items_mut(service, "volumes_from").for_each(|reference| redirect(reference, ""));
     }
 }

@@ -14,7 +14,9 @@ fn plan_for(yaml: &str, nodes: &[&str], external: External, egress: Egress) -> R
         profiles: &["on".to_owned()],
         external,
         egress,
+        unconfined: &["edge", "pod", "trusted"].map(str::to_owned),
         store: Path::new("/store"),
+        has_socket: |path| path.ends_with("socket") || path.ends_with("postgresql"),
         is_special: |path| path.ends_with("socket"),
         resolve: |path| if path.ends_with("link") { "/real".into() } else { path.into() },
         exists: |path| !path.ends_with("missing"),
@@ -57,16 +59,16 @@ const OUTSIDE: &str = "
 services:
   app:
     networks: {proxy: null}
-    volumes: ['/a:/a:rw', {source: /a/b, read_only: true}, '/c:/c:ro,z', '/a/socket:/s', 'ext:/e', 'dev:/d', /anonymous]
+    volumes: ['/a:/a:rw', {source: /a/b, read_only: true}, '/c:/c:ro,z', 'ext:/e', 'dev:/d', /anonymous]
+  trusted: {volumes: ['/a/socket:/s']}
 volumes: {ext: {external: true, name: theirs}, dev: {driver_opts: {o: bind, device: /d}}}
 networks: {proxy: {external: true}}";
 
 #[test]
-fn each_writable_resource_that_is_shared_gets_a_warning() {
+fn a_scenario_can_share_the_originals() {
     let plan = plan(OUTSIDE);
-    let named = ["mount /a;", "mount /a/socket,", "volume theirs;", "network proxy,"];
-    assert_eq!(plan.warnings.len(), named.len());
-    assert!(named.iter().all(|name| plan.warnings.iter().any(|warning| warning.contains(name))));
+    assert_eq!(plan.config["volumes"]["ext"], json!({ "external": true, "name": "theirs" }));
+    assert_eq!(plan.config["networks"]["proxy"], json!({ "external": true, "name": "proxy" }));
     assert_eq!(
         plan.config["services"]["app"]["volumes"],
         parse(OUTSIDE).unwrap()["services"]["app"]["volumes"]
@@ -80,13 +82,13 @@ fn shared_resources_can_be_copied_or_empty() {
         let plan = plan_with(OUTSIDE, &["app"], external).unwrap();
         let mounts = &plan.config["services"]["app"]["volumes"];
         assert_eq!(
-            [&mounts[0], &mounts[1]["source"], &mounts[3]],
+            [&mounts[0], &mounts[1]["source"], &plan.config["services"]["trusted"]["volumes"][0]],
             ["/store/0:/a:rw", nested, "/a/socket:/s"]
         );
         assert_eq!(plan.seeds.len(), seeds);
         assert!(plan.seeds.iter().all(|seed| seed.is_empty == (external == External::Empty)));
         assert!(!plan.config.to_string().contains("external"));
-        assert_eq!(plan.warnings.len(), 1);
+        assert!(plan.warnings.is_empty());
     }
 }
 
@@ -185,10 +187,13 @@ fn a_read_only_folder_is_copied_only_if_it_lacks_a_mount_point() {
 #[test]
 fn a_closed_copy_has_only_internal_networks_and_no_published_ports() {
     let yaml = "
-services: {app: {networks: {lan: null, open: null, closed: null}, ports: ['2000:80']}, db: {network_mode: bridge}}
+services: {app: {networks: {lan: null, open: null, closed: null}, ports: ['2000:80']}, db: {network_mode: bridge, logging: {driver: gelf}}}
 networks: {lan: {driver: macvlan, internal: false}, open: {external: true}, closed: {external: true, internal: true}}";
     for egress in [Egress::Denied, Egress::Confined] {
-        let config = plan_for(yaml, &["app"], External::Shared, egress).unwrap().config;
+        let Plan { config, closed_networks, .. } =
+            plan_for(yaml, &["app"], External::Shared, egress).unwrap();
+        assert_eq!(closed_networks, ["run_default", "run_lan", "run_open"]);
+        assert_eq!(config["services"]["db"]["logging"], json!({ "driver": "json-file" }));
         for key in ["lan", "open", "default"] {
             assert_eq!(config["networks"][key]["internal"], true);
             assert_eq!(config["networks"][key]["name"], format!("run_{key}"));
@@ -199,21 +204,47 @@ networks: {lan: {driver: macvlan, internal: false}, open: {external: true}, clos
 }
 
 #[test]
-fn each_way_out_gets_a_warning_unless_the_scenario_allows_egress() {
-    let warnings = |yaml: &str, egress| {
-        let plan = plan_for(yaml, &["app"], External::Copy, egress).unwrap();
-        plan.warnings.iter().filter(|warning| warning.contains("node.egress")).count()
+fn whatever_opens_the_copy_is_refused_unless_its_service_is_allowed() {
+    let plan = |name: &str, settings: &str, egress| {
+        let yaml = format!(
+            "services: {{app: {{}}, {name}: {{{settings}}}}}\nvolumes: {{v: {{driver_opts: {{o: bind, device: /a/socket}}}}}}"
+        );
+        plan_for(&yaml, &["app"], External::Copy, egress)
     };
-    for (rest, expected) in [
-        ("}", [1, 0, 0]),
-        ("}\nnetworks: {default: {internal: true}}", [0, 0, 0]),
-        (", a: {network_mode: host}}\nnetworks: {default: {internal: true}}", [1, 0, 1]),
-        (", a: {network_mode: 'container:x'}, b: {network_mode: 'service:app'}}", [1, 0, 1]),
-        (", a: {privileged: true, volumes: ['/run/docker.sock:/s:ro', '/var/run/:/r:ro']}}", [1, 0, 3]),
+    for settings in [
+        "network_mode: host",
+        "network_mode: 'container:theirs'",
+        "pid: host",
+        "ipc: 'container:theirs'",
+        "volumes_from: ['container:theirs:rw']",
+        "privileged: true",
+        "post_start: [{privileged: true}]",
+        "use_api_socket: true",
+        "provider: {type: cloud}",
+        "cap_add: [cap_sys_admin]",
+        "devices: ['/dev/sda:/dev/sda']",
+        "volumes: ['/run/docker.sock:/s:ro']",
+        "volumes: ['/var/run/:/r:ro']",
+        "volumes: ['/run/postgresql:/r:ro']",
+        "volumes: ['/:/host']",
+        "volumes: ['v:/s']",
     ] {
-        let yaml = format!("services: {{app: {{}}{rest}");
-        let settings = [Egress::Unset, Egress::Allowed, Egress::Denied];
-        assert_eq!(settings.map(|egress| warnings(&yaml, egress)), expected, "{yaml}");
+        for egress in [Egress::Denied, Egress::Allowed] {
+            let refused = plan("side", settings, egress);
+            assert!(
+                matches!(&refused, Err(PlanError::Unconfined { services, .. }) if services.ends_with(&["side".to_owned()])),
+                "{settings}"
+            );
+            assert!(plan("trusted", settings, egress).is_ok(), "{settings}");
+        }
+    }
+    for settings in [
+        "network_mode: 'service:app'",
+        "network_mode: none, ipc: shareable, cap_add: [NET_ADMIN, IPC_LOCK]",
+        "devices: ['/dev/fuse'], volumes: ['/dev/null:/etc/a', '/etc/localtime:/etc/localtime:ro', '/sys:/sys:ro']",
+        "volumes: ['/run/postgresql:/run/postgresql']",
+    ] {
+        assert!(plan("side", settings, Egress::Denied).is_ok(), "{settings}");
     }
 }
 

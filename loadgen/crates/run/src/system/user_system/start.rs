@@ -26,6 +26,7 @@ use super::{
 use crate::{
     RunError, RunOptions,
     progress::Step,
+    redaction::SecretDiscovery,
     rules::{Rules, Site},
     start::{driver_options, launch},
 };
@@ -131,6 +132,7 @@ async fn launch_nodes(
         let addresses: Vec<_> = endpoints.into_iter().map(|endpoint| endpoint.address).collect();
         return Ok((Arc::new(cluster), custom.describe_all(&addresses)));
     }
+    let mut discovery = None;
     let origin = match &custom.node.source {
         Source::Commands => None,
         Source::Image(name) => Some(Origin::Image(name.clone())),
@@ -138,14 +140,14 @@ async fn launch_nodes(
             if only_names_host(custom) {
                 project.local_ports.clear();
             }
-            Origin::Compose(project)
+            let listener = discovery.insert(SecretDiscovery::new(custom, &project, run));
+            Origin::Compose(project, listener.clone())
         }),
     };
     let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
-    let launched = launch(driver_options(options, run), origin.clone(), blueprint.clone()).await;
-    if let Some(Origin::Compose(project)) = &origin {
-        custom.discover_secrets(project);
-        loadgen_record::redaction::register(run, custom.secrets());
+    let launched = launch(driver_options(options, run), origin, blueprint.clone()).await;
+    if let Some(discovery) = discovery {
+        *custom = discovery.custom();
     }
     let cluster = launched.map_err(|error| match LocalError::of(&error) {
         Some(_) => custom.egress().explain(error),
