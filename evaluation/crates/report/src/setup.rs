@@ -2,10 +2,7 @@
 
 use evaluation_analysis::findings::Finding;
 use evaluation_run::RunDirectory;
-use loadgen_scenario::{
-    rules::DataRule,
-    secrets::{Secrets, is_secret_name},
-};
+use loadgen_scenario::{rules::DataRule, secrets::Secrets};
 use toml::{Table, Value};
 
 /// The keys of a fault that its recorded time and members replace.
@@ -15,7 +12,6 @@ const SCHEDULING: [&str; 8] = ["at", "after", "wait", "when", "spread", "do", "t
 pub(super) struct Setup {
     scenario: Table,
     settings: Vec<String>,
-    /// Unlike `scenario.toml`, a text for the public also hides the passwords of nodes that the run has started.
     secrets: Secrets,
 }
 
@@ -37,7 +33,6 @@ impl Setup {
     }
 
     fn add(&mut self, key: &str, value: &Value) {
-        let name = key.rsplit('.').next().unwrap_or(key);
         let text = match value {
             _ if key == "node.folder" => return,
             Value::Table(table) => {
@@ -49,52 +44,7 @@ impl Setup {
             Value::Array(list) => return list.iter().for_each(|one| self.add(key, one)),
             _ => bare(value),
         };
-        if is_private(name) || self.secrets.is_name(name) {
-            self.secrets.add(&text);
-            return self.settings.push(format!("{key}: [redacted]"));
-        }
-        self.secrets.add_embedded(&text);
-        for line in text.lines() {
-            self.add_passwords(&Vec::from_iter(line.split_whitespace()));
-        }
-        self.add_passwords(&Vec::from_iter(value.as_array().into_iter().flatten().filter_map(Value::as_str)));
-        self.settings.push(format!("{key}: {}", text.trim().replace('\n', "; ")));
-    }
-
-    /// Notes what follows an option such as `--password`, or a directive such as `requirepass`.
-    fn add_passwords(&mut self, words: &[&str]) {
-        let assigned =
-            words.iter().filter_map(|word| word.split_once('=')).filter(|(name, _)| is_private(name));
-        assigned.for_each(|(_, value)| self.secrets.add(value.trim_matches(['\'', '"'])));
-        let runs =
-            |programs: &[&str]| words.iter().any(|word| programs.iter().any(|name| word.ends_with(name)));
-        if runs(&["mysql", "mariadb", "mysqladmin", "mariadb-admin"]) {
-            words
-                .iter()
-                .filter_map(|word| word.strip_prefix("-p"))
-                .for_each(|value| self.secrets.add(value.trim_matches(['\'', '"'])));
-        }
-        let attached = words
-            .iter()
-            .filter_map(|word| word.strip_prefix("-u")?.split_once(':'))
-            .filter(|(_, rest)| !rest.starts_with(['/', '{']));
-        attached.for_each(|(_, password)| self.secrets.add(password.trim_matches(['\'', '"'])));
-        let (is_redis, is_mongo) = (runs(&["redis-cli", "valkey-cli"]), runs(&["mongosh"]));
-        for (at, pair) in words.windows(2).enumerate() {
-            let secret = match pair[0] {
-                "Bearer" | "Basic" | "token" => Some(pair[1]),
-                "-u" | "--user" => pair[1].split_once(':').map(|(_, password)| password),
-                flag => ((is_redis && flag == "-a") || (is_mongo && flag == "-p")).then_some(pair[1]),
-            };
-            if let Some(secret) = secret.filter(|secret| !secret.starts_with('{')) {
-                self.secrets.add(secret.trim_matches(['\'', '"']));
-            }
-            let is_name = (at == 0 || pair[0].starts_with('-')) && !pair[0].contains(['=', '/']);
-
-            if is_name && is_private(pair[0]) && !pair[1].starts_with(['-', '{']) {
-                self.secrets.add(pair[1].trim_matches(['\'', '"']));
-            }
-        }
+        self.settings.push(format!("{key}: {}", masked(&text).trim().replace('\n', "; ")));
     }
 
     /// The nodes' command line, and their other settings. They still have to be redacted.
@@ -170,10 +120,16 @@ pub(crate) fn data_rule<'a>(run: &'a RunDirectory, finding: &Finding) -> Option<
     run.scenario.cluster.data_rules().iter().find(|rule| rule.name == name)
 }
 
-/// Hiding a harmless setting costs little here.
-fn is_private(name: &str) -> bool {
-    is_secret_name(name)
-        || ["pass", "auth", "_key", "-key"].iter().any(|end| name.to_lowercase().ends_with(end))
+/// A setting in which the variables that stand for secrets are shown as the mask.
+fn masked(text: &str) -> String {
+    let mut parts = text.split("{{");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| match part.split_once("}}") {
+        Some((variable, rest)) if variable.trim_start().starts_with("env.VEIL_SECRET_") => {
+            text + Secrets::MASK + rest
+        }
+        _ => text + "{{" + part,
+    })
 }
 
 fn bare(value: &Value) -> String {
@@ -182,13 +138,21 @@ fn bare(value: &Value) -> String {
 
 /// A word of a command, in quotes if it has spaces other than those of its placeholders.
 fn quoted(word: &str) -> String {
-    let word = word.replace("{{ ", "{{").replace(" }}", "}}");
+    let word = masked(word).replace("{{ ", "{{").replace(" }}", "}}");
     if word.is_empty() || word.contains(char::is_whitespace) { format!("'{word}'") } else { word }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn setup(tables: &str) -> Setup {
+        let text = format!(
+            "version = 1\nclient.http.home.request = 'GET /'\nload.stages = [{{ for = '9s', rate = 1 }}]\n{tables}"
+        );
+        let scenario = loadgen_scenario::Scenario::parse(&text, "test").unwrap();
+        Setup::of(&scenario.to_redacted_toml(), scenario.cluster.secrets())
+    }
 
     #[test]
     fn the_command_of_a_check_is_shown_without_passwords() {
@@ -199,7 +163,7 @@ mod tests {
             "curl -ua:hunter2",
             "curl -H 'Authorization: Bearer hunter2'",
         ] {
-            let setup = Setup::of(&format!("check.a.command = ['sh', '-c', {line:?}]"), Secrets::default());
+            let setup = setup(&format!("node.address = 'a:1'\ncheck.a.command = ['sh', '-c', {line:?}]"));
             let shown = setup.of_check("a").concat();
             assert!(shown.contains(&line[..7]) && !shown.contains("hunter"), "{shown}");
         }
@@ -207,9 +171,8 @@ mod tests {
 
     #[test]
     fn a_page_loses_the_passwords_of_commands_but_not_its_markup() {
-        let setup = Setup::of(
-            "node.faults.a.inject = ['sh', '-c', 'mysql -pcode ; curl -u a:b&c<d']",
-            Secrets::default(),
+        let setup = setup(
+            "node.address = 'a:1'\nnode.faults.a.inject = ['sh', '-c', 'mysql -pcode ; curl -u a:b&c<d']",
         );
         assert_eq!(
             setup.redact_page("<script>a<code</script><code>-pcode &amp; b&amp;c&lt;d</code>", &[]),
@@ -224,11 +187,11 @@ mod tests {
             node.env.DB_PASSWORD = "hunter2"
             node.env.MASTER_KEY = "first"
             node.init = ["db", "--masterauth=second"]
-            fault = [{ do = "partition", cut = "reset" }]"#;
-        let setup = Setup::of(scenario, Secrets::default());
+            fault = [{ at = "1s", do = "partition", target = "n1", cut = "reset" }]"#;
+        let setup = setup(scenario);
         assert_eq!(
             setup.redact(&setup.settings()[0]),
-            "node.command: db {{data}} --requirepass '[redacted]' --token=[redacted] --sync always"
+            "node.command: db {{data}} --requirepass [redacted] --token=[redacted] --sync always"
         );
         assert_eq!(setup.redact("got hunter2"), "got [redacted]");
         assert_eq!(setup.redact("first second"), "[redacted] [redacted]");

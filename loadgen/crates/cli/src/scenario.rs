@@ -304,7 +304,10 @@ impl ScenarioArgs {
             let is_secret = key.rsplit('.').next().is_some_and(|name| {
                 secrets.is_name(name) || self.secrets.iter().any(|marked| marked.eq_ignore_ascii_case(name))
             });
-            let shown = if is_secret { "…".to_owned() } else { Secrets::hide_embedded(typed) };
+            let shown = match Secrets::hide_embedded(typed) {
+                hidden if !is_secret && (hidden != *typed || !secrets.is_in_setting(key, typed)) => hidden,
+                _ => "…".to_owned(),
+            };
             let value = match value(typed) {
                 // A password such as 1234e5 is no number.
                 Value::Integer(_) | Value::Float(_) if is_secret && typed.len() >= 4 => typed.as_str().into(),

@@ -22,7 +22,7 @@ use loadgen_cluster::{
 };
 use loadgen_console as console;
 use loadgen_drivers::procfs::descendants;
-use loadgen_record::exits::{self, Exited, Status};
+use loadgen_record::exits::{Exited, Status};
 use loadgen_sandbox::{
     network::{self, Host, Namespace},
     process::{self, Side},
@@ -51,12 +51,12 @@ pub(super) fn main(config: &Path) -> ExitCode {
     }
     let launch = read(config);
     let is_job = launch.as_ref().is_ok_and(|launch| launch.is_job);
+    let exits = launch.as_ref().ok().and_then(|launch| launch.exits.clone());
     launch.and_then(|launch| run(&launch)).unwrap_or_else(|error| {
         console::aside(console::sentence(&error));
-        // Only a node has its launch in a file, which is beside its log.
-        if let Some(exited) = error.downcast_ref::<Exited>().filter(|_| config != Path::new("-")) {
+        if let Some((exited, path)) = error.downcast_ref::<Exited>().zip(exits) {
             // Without it, a finding only lacks its cause.
-            let _ = record(&config.with_file_name(exits::FILE), exited);
+            let _ = record(&path, exited);
         }
         if is_job { NOT_STARTED.into() } else { ExitCode::FAILURE }
     })

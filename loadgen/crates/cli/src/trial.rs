@@ -57,10 +57,10 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         .as_deref()
         .map(|file| Comparison::new(file, &custom).with_context(|| file.display().to_string()));
     let comparison = comparison.transpose()?;
-    let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
+    let folder = loadgen_run::temporary_folder("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
     let mut options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
-    let redaction = Redaction::new(&options.scenario, folder.path());
+    let redaction = Redaction::new(&options.scenario, folder.path())?;
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let inventory = loadgen_run::on_this_machine(&options.scenario.cluster, &options.program).await;

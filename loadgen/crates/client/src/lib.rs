@@ -18,6 +18,7 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use loadgen_cluster::{
+    mask::Mask,
     requests::{Exchanged, StatusCount, Traffic},
     spec::Placement,
 };
@@ -467,7 +468,7 @@ pub fn log_of(folder: &Path, node: usize) -> PathBuf {
 
 /// Adds a line of the run's own to the log of a client.
 fn note(log: &Path, text: &str) {
-    let line = format!("evaluation: {text}\n");
+    let line = format!("evaluation: {}\n", Mask::of(log).redact(text));
     // The log is only a help.
     let _ = File::options()
         .create(true)

@@ -2,7 +2,6 @@
 
 use std::{
     collections::HashMap,
-    fs::File,
     io,
     path::PathBuf,
     process::Stdio,
@@ -16,6 +15,7 @@ use std::{
 use futures_util::{StreamExt as _, future::join_all};
 use loadgen_cluster::{
     launch::{Launch, Supervisor},
+    log::Log,
     sdk,
 };
 use loadgen_scenario::{Custom, workload::Answer};
@@ -71,6 +71,8 @@ enum Type {
 pub(super) struct Pool {
     node: usize,
     launch: Launch,
+    /// The standard error of its processes.
+    log: Result<Arc<Log>, String>,
     /// The folder for their assertions.
     assertions: Option<PathBuf>,
     violations: Arc<Violations>,
@@ -133,6 +135,9 @@ impl Pool {
     ) -> Self {
         let room = Arc::new(Semaphore::new(processes as usize * in_flight as usize));
         let pool = Self {
+            log: Log::open(&log_of(&options.folder, node), custom.mask())
+                .map(Arc::new)
+                .map_err(|error| error.to_string()),
             node,
             launch,
             options: options.clone(),
@@ -205,13 +210,13 @@ impl Pool {
             violations: self.violations.clone(),
         });
         let log = log_of(&self.options.folder, self.node);
-        let child = File::options().create(true).append(true).open(&log).and_then(|log| {
+        let child = self.log.clone().map_err(io::Error::other).and_then(|log| {
             let mut launch = self.launch.clone();
             if let Some(folder) = &self.assertions {
                 std::fs::create_dir_all(folder)?;
                 launch.env.extend(sdk::env(folder, &format!("sdk-{id}.jsonl")));
             }
-            launch.spawn(&self.options.program, [Stdio::piped(), Stdio::piped(), log.into()])
+            Ok((launch.spawn(&self.options.program, [Stdio::piped(), Stdio::piped(), log.stdio()?])?, log))
         });
         tokio::spawn(process.clone().serve(child, log, self.defect.clone(), !self.options.is_for_load));
         process
@@ -331,13 +336,13 @@ impl Process {
     /// Passes lines on until the process ends or has to. Its operations then end as `info`.
     async fn serve(
         self: Arc<Self>,
-        child: io::Result<Supervisor>,
+        child: io::Result<(Supervisor, Arc<Log>)>,
         log: PathBuf,
         defect: Defect,
         keeps_lines: bool,
     ) {
         let last = match child {
-            Ok(mut child) => tokio::select! {
+            Ok((mut child, errors)) => tokio::select! {
                 () = self.dismiss.notified() => {
                     if self.state.lock().is_over {
                         note(&log, "a client process has not answered in time, and is replaced");
@@ -348,6 +353,7 @@ impl Process {
                     Ok(()) => {
                         // Its log is complete once it has ended.
                         let _ = timeout(Duration::from_secs(1), child.0.wait()).await;
+                        errors.flush();
                         Answered { has_crashed: true, ..Answered::error(Answer::Info, "the client exited") }
                     }
                     Err(malformed) => defect.report(malformed),

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 /// The folder for the assertions of a node's clients. `nodes` is that with the logs.
 pub(super) fn folder_of(nodes: &Path, node: usize) -> PathBuf {
-    nodes.with_file_name(sdk::ROOT).join(format!("a client of n{}", node + 1))
+    sdk::root(nodes.parent().unwrap_or(nodes)).join(format!("a client of n{}", node + 1))
 }
 
 /// The wrong answers of one node.

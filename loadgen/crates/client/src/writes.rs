@@ -34,7 +34,7 @@ pub(super) struct Fields(BTreeMap<String, String>);
 impl WriteLog {
     /// `None` unless the run asks for one. `nodes` is the folder with the logs.
     pub(super) fn open(nodes: &Path, secrets: Secrets) -> Option<Self> {
-        let file = File::options().append(true).open(nodes.with_file_name(sdk::ROOT).join(Write::FILE));
+        let file = File::options().append(true).open(sdk::root(nodes.parent()?).join(Write::FILE));
         Some(Self { file: file.ok()?, secrets })
     }
 

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
 use veil_types::Member;
 
+use crate::log::Log;
+
 /// The environment variable from which `server --config -` reads its [`Launch`]. Other users can see arguments.
 pub const VARIABLE: &str = "LOADGEN_LAUNCH";
 
@@ -34,6 +36,8 @@ pub struct Launch {
     pub is_attached: bool,
     /// A folder that is removed if the parent has ended.
     pub temporary: Option<PathBuf>,
+    /// The file in which the supervisor records how a command has failed.
+    pub exits: Option<PathBuf>,
     /// The network namespace in which they run. They then also get a PID namespace, where that is possible.
     pub namespace: Option<String>,
     /// Whether the supervisor ends with its command, and passes on the exit code as a shell does.
@@ -58,10 +62,9 @@ impl Launch {
     /// Runs the commands to their end, and appends their output to `log`.
     ///
     /// # Errors
-    /// If the log cannot be opened, or the supervisor cannot be started.
-    pub async fn run(&self, program: &Path, log: &Path) -> io::Result<ExitStatus> {
-        let log = std::fs::File::options().create(true).append(true).open(log)?;
-        self.spawn(program, [Stdio::null(), log.try_clone()?.into(), log.into()])?.0.wait().await
+    /// If the supervisor cannot be started.
+    pub async fn run(&self, program: &Path, log: &Log) -> io::Result<ExitStatus> {
+        self.spawn(program, [Stdio::null(), log.stdio()?, log.stdio()?])?.0.wait().await
     }
 }
 

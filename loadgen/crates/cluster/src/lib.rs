@@ -14,6 +14,8 @@ pub mod evidence;
 pub mod exec;
 pub mod launch;
 pub mod link;
+pub mod log;
+pub mod mask;
 pub mod operator;
 pub mod options;
 pub mod pool;
@@ -22,6 +24,7 @@ pub mod retention;
 pub mod sdk;
 pub mod spec;
 pub mod supervision;
+pub mod work;
 
 pub use driver::{
     CallControl, ClockControl, Cluster, Containers, DIRECT, Description, DiskControl, LinkControl,

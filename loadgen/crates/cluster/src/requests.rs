@@ -159,7 +159,7 @@ pub struct Write {
 }
 
 impl Write {
-    /// If this file exists in [`sdk::ROOT`](crate::sdk::ROOT), clients append a line of JSON for each write.
+    /// If this file exists in [`sdk::root`](crate::sdk::root), clients append a line of JSON for each write.
     pub const FILE: &str = "writes.jsonl";
     /// Values have fewer characters than this.
     pub const MAX_VALUE: usize = 200;

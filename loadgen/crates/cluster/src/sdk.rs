@@ -1,13 +1,14 @@
 //! Where programs write the lines of Antithesis's SDKs. Each source has a folder, which is on no faulty disk.
 
-use std::{fs, io, path::Path};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 /// The maximum length of a counter-example or an output, characters.
 pub const MAX_DETAIL: usize = 1000;
 /// How many wrong answers of one node to one operation a client reports.
 pub const MAX_REPORTED: u64 = 10_000;
-/// The folder of a run directory with a folder for each source. It is removed when the run ends.
-pub const ROOT: &str = "sdk";
 /// Where a container sees its folder.
 pub const MOUNT: &str = "/.veil-sdk";
 /// The file of a member's or a command's SDK.
@@ -16,6 +17,11 @@ pub const LOCAL: &str = "sdk-local.jsonl";
 const FALLBACK: &str = "sdk.jsonl";
 /// The key of a line with which a client of the run reports a wrong answer.
 pub const VIOLATION: &str = "veil_violation";
+
+/// The folder with a folder for each source of this run directory.
+pub fn root(run: &Path) -> PathBuf {
+    crate::work::of(run).join("sdk")
+}
 
 /// The environment of a program whose SDK is to write to this file of this folder.
 pub fn env(folder: &Path, file: &str) -> [(String, String); 2] {

@@ -113,6 +113,8 @@ pub enum Routing {
 pub struct DriverOptions {
     /// The folder in which the folders of the nodes are created.
     pub folder: PathBuf,
+    /// The [work folder](crate::work), if processes have their files and data there during the run.
+    pub work: Option<PathBuf>,
     /// The executable of the run, which also supervises other programs.
     pub program: PathBuf,
     /// The hosts on which containers are placed; none for this machine.
@@ -152,6 +154,7 @@ impl DriverOptions {
             limits: NodeLimits::default(),
             wipes: false,
             assertions: None,
+            work: None,
             faulty_disks: false,
             faulty_services: Vec::new(),
             skips_unfit_members: false,

@@ -9,7 +9,7 @@ use loadgen_cluster::requests::Write;
 use loadgen_record::{properties::Harm, quantity::counted};
 use loadgen_scenario::{
     rules::{DataRule, RuleKind},
-    secrets::is_secret_name,
+    secrets::is_secret,
 };
 
 use crate::{Cell, Row};
@@ -156,7 +156,7 @@ impl<'a> Sent<'a> {
         };
         let cells = header.iter().zip(row).map(|(name, cell)| match cell {
             // It still has to tell the rows apart.
-            Some(secret) if is_secret_name(name) => format!("{name} = #{:04x}", hash(secret) as u16),
+            Some(secret) if is_secret(name, secret) => format!("{name} = #{:04x}", hash(secret) as u16),
             _ => format!("{name} = {}", shown(cell.as_deref())),
         });
         Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::Path, sync::Arc};
 use bollard::models::{
     ContainerCreateBody, HostConfig, Mount, MountVolumeOptions, PortBinding, VolumeCreateRequest,
 };
-use loadgen_cluster::{DriverError, error::at_path, sdk, spec::NodeSpec};
+use loadgen_cluster::{DriverError, error::at_path, mask::Mask, sdk, spec::NodeSpec};
 
 use crate::{
     container::Container,
@@ -146,7 +146,9 @@ impl Factory {
         for (name, text) in &spec.files {
             let path = node.folder.join(name);
             let folder = path.parent().unwrap_or(&node.folder);
-            fs::create_dir_all(folder).and_then(|()| fs::write(&path, text)).map_err(at_path(&path))?;
+            fs::create_dir_all(folder)
+                .and_then(|()| fs::write(&path, Mask::of(&path).redact(text)))
+                .map_err(at_path(&path))?;
         }
         files::send(&node.engine, &node.name, spec).await?;
         if !is_confined {

@@ -4,7 +4,7 @@ use std::{fs, io::Write as _, path::Path, time::Duration};
 
 use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptionsBuilder};
 use futures_util::StreamExt as _;
-use loadgen_cluster::{DriverError, error::at_path, retention::Retention};
+use loadgen_cluster::{DriverError, error::at_path, mask::Mask, retention::Retention};
 
 use crate::{engine::Engine, error::failed};
 
@@ -20,7 +20,7 @@ pub(crate) async fn log(engine: &Engine, name: &str, path: &Path, earlier: u64) 
     let mut batches = engine.docker.logs(name, Some(options)).chunks(LOG_BATCH);
     let mut file = fs::File::options().create(true).append(true).open(path).map_err(at_path(path))?;
     file.set_len(earlier).map_err(at_path(path))?;
-    let mut saved = 0;
+    let (mut saved, mask, mut held) = (0, Mask::of(path), Vec::new());
     while let Some(lines) = batches.next().await {
         let mut log = Vec::new();
         let mut sizes = Vec::new();
@@ -28,14 +28,15 @@ pub(crate) async fn log(engine: &Engine, name: &str, path: &Path, earlier: u64) 
             let line = line.map_err(failed(format!("read the log of {name}")))?.into_bytes();
             let mut parts = line.splitn(2, |byte| *byte == b' ');
             let time = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
-            log.extend_from_slice(parts.next().unwrap_or_default());
+            log.extend(mask.next(&mut held, parts.next().unwrap_or_default()));
             sizes.push((earlier + saved + log.len() as u64, time));
         }
         file.write_all(&log).map_err(at_path(path))?;
         loadgen_drivers::log_times::append(path, sizes).map_err(at_path(path))?;
         saved += log.len() as u64;
     }
-    Ok(saved)
+    file.write_all(&held).map_err(at_path(path))?;
+    Ok(saved + held.len() as u64)
 }
 
 /// Saves the volumes of a container in its folder until the verdict is known, unless that costs too much.

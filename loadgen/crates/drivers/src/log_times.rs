@@ -5,11 +5,16 @@
 use std::{
     fs::File,
     io::{self, Write as _},
-    path::{Path, PathBuf},
-    sync::mpsc::{self, RecvTimeoutError},
+    path::Path,
+    sync::{
+        Arc,
+        mpsc::{self, RecvTimeoutError},
+    },
     thread::{self, JoinHandle},
     time::{Duration, SystemTime},
 };
+
+use loadgen_cluster::log::Log;
 
 /// How often a log is looked at. A pipe would be exact, but would block the node whenever the run is late.
 const PERIOD: Duration = Duration::from_millis(20);
@@ -32,16 +37,17 @@ pub(crate) struct LogWatcher {
 }
 
 impl LogWatcher {
-    pub(crate) fn start(log: PathBuf) -> io::Result<Self> {
+    pub(crate) fn start(log: Arc<Log>) -> io::Result<Self> {
         let (stop, stopped) = mpsc::channel();
         let watch = move || {
             let mut known = 0;
             let mut is_running = true;
             while is_running {
                 is_running = stopped.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout);
-                let size = log.metadata().map_or(0, |file| file.len());
+                log.flush();
+                let size = log.path().metadata().map_or(0, |file| file.len());
                 let now = humantime::format_rfc3339_micros(SystemTime::now());
-                if size > known && append(&log, [(size, now.to_string())]).is_ok() {
+                if size > known && append(log.path(), [(size, now.to_string())]).is_ok() {
                     known = size;
                 }
             }

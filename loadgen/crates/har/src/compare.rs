@@ -5,7 +5,7 @@ use std::{collections::HashMap, fmt};
 use loadgen_cluster::requests::Exchanged;
 use loadgen_scenario::{
     client::Request,
-    secrets::{Secrets, is_secret_name},
+    secrets::{Secrets, is_secret},
     template::evaluate,
 };
 use serde_json::{Value, json};
@@ -19,7 +19,6 @@ use crate::{
     expect::{is_empty, reports_failure},
     fields::{self, Place, Sent},
     journey::{Journey, Link, Origin},
-    secrets::is_jwt,
     words::{identifier, is_number, is_token, listed, member, pattern},
 };
 
@@ -125,7 +124,7 @@ impl Reference {
 
     /// A value as a message may show it.
     fn shown(&self, Sent { name, value, place }: &Sent) -> String {
-        let is_secret = is_secret_name(name) || is_jwt(value) || self.journey.secrets.contains(value);
+        let is_secret = is_secret(name, value) || self.journey.secrets.contains(value);
         let value = if is_secret { Secrets::MASK } else { value };
         let dots = if value.chars().count() > MAX_SHOWN { "…" } else { "" };
         let sign = if *place == Place::Segment { "/" } else { " = " };

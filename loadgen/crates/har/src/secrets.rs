@@ -1,16 +1,12 @@
 //! Recognises the values that must not be in a scenario, and has expressions for them.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::LazyLock,
-};
+use std::collections::{HashMap, HashSet};
 
 use loadgen_scenario::{
-    secrets::is_secret_name,
+    secrets::{self, is_secret, is_secret_name, tokens},
     template::{Template, css},
 };
 use percent_encoding::percent_decode_str;
-use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::{
@@ -19,8 +15,7 @@ use crate::{
     fields::{Place, Sent, append},
     login::is_one_time_code,
     words::{
-        Numbering, Tokens, ends_with, identifier, is_among, is_flag, is_number, is_token, is_uuid, member,
-        mentions, pattern,
+        Numbering, Tokens, ends_with, identifier, is_among, is_flag, is_number, is_token, member, mentions,
     },
 };
 
@@ -108,13 +103,14 @@ impl Secrets {
         let is_cookie = is_token(value)
             && exchange.cookies.iter().any(|(_, own)| percent_decode_str(own).eq(value.bytes()));
         let is_named = !matches!(place, Place::Segment | Place::Within) && !is_flag(value);
+        let is_token_in_header = *place == Place::Header && tokens(name, value).next().is_some();
         let own = identifier(name).to_uppercase();
         // Runs keep a variable out of their reports if its name says that it is a secret.
         let variable = match () {
             () if is_named && is_one_time_code(sent, exchange) => "SECRET_ONE_TIME_CODE".to_owned(),
             () if is_cookie || (is_named && is_secret_name(name)) => own,
             () if is_named && is_card_number(sent) => "SECRET_CARD_NUMBER".to_owned(),
-            () if is_jwt(value) || (is_named && (is_card_code(sent) || is_key(sent))) => {
+            () if is_secret(if is_named { name } else { "" }, value) || is_token_in_header => {
                 format!("SECRET_{own}")
             }
             () => return None,
@@ -157,24 +153,15 @@ impl Secrets {
 
     /// A template that renders as this text, and does not contain the secrets within it.
     pub(crate) fn literal(&mut self, text: &str) -> String {
-        static EMBEDDED: LazyLock<Regex> = LazyLock::new(|| {
-            pattern(
-                r#"(?i)(passw(?:or)?d|pwd|secret|token|api[-_]?key|sess(?:ion)?id|card[-_]?number|cv[cv]|\botp)(?:\\*"?\s*[:=]\s*\\*["']([^"'\\]+)|>([^<\s][^<]*)</|=([^&\s"]+))"#,
-            )
-        });
         let mut found = Vec::new();
-        for groups in Some(text)
-            .filter(|text| mentions(text, "pass pwd secret token key sess card cv otp"))
-            .into_iter()
-            .flat_map(|text| EMBEDDED.captures_iter(text))
-        {
-            let Some(secret) = (2..=4).find_map(|group| groups.get(group)) else { continue };
-            let wish = if self.is_password(&groups[1], secret.as_str()) {
-                "PASSWORD".into()
-            } else {
-                identifier(&groups[1]).to_uppercase()
+        for (name, range) in secrets::Secrets::embedded(text) {
+            let secret = &text[range.clone()];
+            let wish = match identifier(name).to_uppercase() {
+                _ if self.is_password(name, secret) => "PASSWORD".to_owned(),
+                own if is_secret_name(name) => own,
+                own => format!("SECRET_{own}"),
             };
-            found.push((secret.range(), self.variable(&wish, &groups[1], secret.as_str())));
+            found.push((range, self.variable(&wish, name, secret)));
         }
         found.extend(
             self.strong
@@ -198,28 +185,7 @@ pub(crate) fn is_jwt(value: &str) -> bool {
     value.starts_with("eyJ") && value.contains('.') && is_token(value)
 }
 
-/// An API key or a session under a name that other things have too.
-fn is_key(Sent { name, value, place }: &Sent) -> bool {
-    let is_random =
-        value.len() >= 24 && is_token(value) && !is_uuid(value) && !value.contains(['/', '.', ',', ';', '"']);
-    let words = identifier(name);
-    let is_api_key = is_among("key app_key client_key auth_key user_key", &words)
-        || (*place == Place::Header && words.ends_with("_key"));
-    let shortest = if *place == Place::Body { 20 } else { 10 };
-    match place {
-        _ if ends_with(name, "session sid appid") || words.ends_with("sessid") => {
-            is_token(value) || (*place == Place::Header && value.len() >= 6)
-        }
-        _ if is_api_key => {
-            value.len() >= shortest && (is_token(value) || value.len() >= 20) && !value.contains([' ', '/'])
-        }
-        Place::Header => {
-            is_random && !mentions(name, "version hash build commit release digest md5 sha match action")
-        }
-        _ => false,
-    }
-}
-
+/// A browser also sends the number of a card under names that do not say so.
 fn is_card_number(Sent { name, value, .. }: &Sent) -> bool {
     let digits = value.replace([' ', '-'], "");
     let luhn = digits.bytes().rev().enumerate().map(|(at, digit)| {
@@ -232,11 +198,6 @@ fn is_card_number(Sent { name, value, .. }: &Sent) -> bool {
             || (digits.starts_with(['2', '3', '4', '5', '6'])
                 && !ends_with(name, "id ids")
                 && luhn.sum::<u32>() % 10 == 0))
-}
-
-fn is_card_code(Sent { name, value, .. }: &Sent) -> bool {
-    is_number(value)
-        && (mentions(name, "cvc cvv") || is_among("csc security_code card_code", &identifier(name)))
 }
 
 /// Adds each string with the key `value`, under the `name` or `type` beside it, or the key of its parent.

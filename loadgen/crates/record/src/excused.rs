@@ -73,7 +73,7 @@ impl Excused {
     /// If the file cannot be written.
     pub fn write(run: &Path, all: &[Self]) -> Result<(), RecordError> {
         // A secret that is cut in two would no longer be recognised.
-        let secrets = crate::redaction::secrets(run);
+        let secrets = loadgen_cluster::mask::Mask::of(run);
         let cut = |one: &Self| Self {
             detail: secrets.redact(&one.detail).chars().take(MAX_DETAIL).collect(),
             ..one.clone()

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// The name of the file, beside `log.txt`.
-pub const FILE: &str = "log.exits";
+pub const FILE: &str = loadgen_cluster::log::EXITS;
 
 /// How a program has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

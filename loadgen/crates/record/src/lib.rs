@@ -33,7 +33,7 @@ pub mod problems;
 pub mod properties;
 pub mod quantity;
 mod readback;
-pub mod redaction;
+mod redaction;
 pub mod resources;
 mod rows;
 mod stages;

@@ -170,7 +170,7 @@ impl Manifest {
         interruptions: Vec<Interruption>,
     ) -> Result<(), RecordError> {
         let mut stored = StoredManifest { manifest: self.clone(), rules: RULES, interruptions };
-        let secrets = crate::redaction::secrets(path);
+        let secrets = loadgen_cluster::mask::Mask::of(path);
         let details = stored.interruptions.iter_mut().map(|interruption| &mut interruption.detail);
         details.chain(&mut stored.manifest.interrupted).for_each(|text| *text = secrets.redact(text));
         let text = serde_json::to_string_pretty(&stored).map_err(|e| RecordError::malformed(path, e))?;

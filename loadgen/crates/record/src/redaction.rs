@@ -1,38 +1,13 @@
-//! The secrets of the run directories that this process is writing. Every table and manifest is stored without them, whoever
-//! writes it.
+//! Takes the secrets out of a table.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::path::Path;
 
 use csv::StringRecord;
-use loadgen_scenario::secrets::Secrets;
+use loadgen_cluster::mask::Mask;
 use serde::de::DeserializeOwned;
 
 /// The columns that refer to the scenario or to other tables. A weak password must not break these references.
 const REFERENCES: [&str; 5] = ["operation", "kind", "member", "origin", "what"];
-
-fn runs() -> MutexGuard<'static, BTreeMap<PathBuf, Secrets>> {
-    static RUNS: Mutex<BTreeMap<PathBuf, Secrets>> = Mutex::new(BTreeMap::new());
-    RUNS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Sets the secrets of a run directory.
-pub fn register(run: &Path, secrets: Secrets) {
-    runs().insert(run.to_owned(), secrets);
-}
-
-/// Forgets the secrets of a run directory, and returns them.
-pub fn release(run: &Path) -> Secrets {
-    runs().remove(run).unwrap_or_default()
-}
-
-/// The secrets of the run directory that contains this path.
-pub fn secrets(path: &Path) -> Secrets {
-    path.ancestors().find_map(|run| runs().get(run).cloned()).unwrap_or_default()
-}
 
 /// The table for this path without secrets. It can still be read: numbers and keywords stay.
 pub(crate) fn table<T: DeserializeOwned>(
@@ -40,7 +15,7 @@ pub(crate) fn table<T: DeserializeOwned>(
     table: Vec<u8>,
     check: impl Fn(T) -> bool,
 ) -> csv::Result<Vec<u8>> {
-    let secrets = secrets(path);
+    let secrets = Mask::of(path);
     if secrets.is_empty() || table.is_empty() {
         return Ok(table);
     }
@@ -57,7 +32,7 @@ pub(crate) fn table<T: DeserializeOwned>(
                 continue;
             }
             // The masks may have made the text too long.
-            let choices = [redacted.as_str(), Secrets::MASK].map(|text| {
+            let choices = [redacted.as_str(), Mask::TEXT].map(|text| {
                 row.iter().enumerate().map(|(at, cell)| if at == column { text } else { cell }).collect()
             });
             row = choices.into_iter().find(is_valid).unwrap_or(row);
@@ -75,9 +50,9 @@ mod tests {
     #[test]
     fn a_table_loses_its_secrets_but_not_its_numbers_and_keywords() {
         let run = tempfile::tempdir().unwrap();
-        let mut secrets = Secrets::default();
+        let mut secrets = Mask::default();
         ["hu\"sh", "1001", "crash"].into_iter().for_each(|secret| secrets.add(secret));
-        register(run.path(), secrets);
+        secrets.register(run.path());
         let rows = |detail| [NodeProblem::new(Some(1001), Symptom::Crashed, detail)];
         NodeProblem::write(run.path(), &rows("a hu\"sh,\n1001")).unwrap();
         assert_eq!(NodeProblem::read(run.path()).unwrap(), rows("a [redacted],\n[redacted]"));

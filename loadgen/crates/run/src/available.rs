@@ -19,10 +19,10 @@ async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, RunErr
         return Ok(inventory);
     }
     let _step = Step::begin("starting the project once, to see its services");
-    let folder = tempfile::TempDir::with_prefix("veil-survey-").map_err(at_path(&std::env::temp_dir()))?;
+    let folder = crate::folder::temporary("veil-survey-").map_err(at_path(&std::env::temp_dir()))?;
     let quiet = Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() }.settle()?;
     let options = RunOptions::new(quiet, String::new(), folder.path().to_owned(), program.to_owned());
-    let redaction = Redaction::new(scenario, folder.path());
+    let redaction = Redaction::new(scenario, folder.path())?;
     let system = match system::start(&options, folder.path()).await {
         Ok(system) => system,
         Err(error) => {

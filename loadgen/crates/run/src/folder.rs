@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File},
     io::Write as _,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     time::SystemTime,
 };
@@ -35,6 +36,14 @@ pub fn make(out: &Path, name: &str, began: SystemTime) -> Result<PathBuf, RunErr
             Err(e) => return Err(error(&folder)(e)),
         }
     }
+}
+
+/// Creates a private folder for a run that is not recorded.
+///
+/// # Errors
+/// If it cannot be created.
+pub fn temporary(prefix: &str) -> std::io::Result<tempfile::TempDir> {
+    tempfile::Builder::new().prefix(prefix).permissions(fs::Permissions::from_mode(0o700)).tempdir()
 }
 
 /// Writes the scenario to the folder. The returned lock shows others that the run is in progress.

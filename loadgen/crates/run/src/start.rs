@@ -43,6 +43,9 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         let targets = loadgen_scenario::Inventory::new(cluster).named_targets().map(<[String]>::to_vec);
         faulty_services = targets.unwrap_or_else(|| vec!["*".to_owned()]);
     }
+    // Data cannot be masked, and the volumes of a project may have the user's own.
+    let is_private = cluster.custom.as_ref().is_some_and(|custom| custom.has_private_data());
+    let retention = if is_private { &Retention::keep_if(retention.keeps()) } else { retention };
     DriverOptions {
         observes_calls: scenario.observes_calls(),
         faulty_disks,
@@ -52,7 +55,8 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
             .custom
             .as_ref()
             .filter(|custom| custom.collects_assertions)
-            .map(|_| run.join(loadgen_cluster::sdk::ROOT)),
+            .map(|_| loadgen_cluster::sdk::root(run)),
+        work: cluster.custom.as_ref().map(|_| loadgen_cluster::work::of(run)),
         wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
         hosts: hosts_in_use(cluster.driver, &cluster.hosts),
         limits: cluster.limits,

@@ -69,10 +69,9 @@ impl Experiment {
         let label = |key: &String, value: &Value| {
             let words = in_words(value);
             let is_secret = scenario.system().may_have_secrets
-                && (key.rsplit('.').next().is_some_and(|name| secrets.is_name(name))
-                    && words.len() >= 4
-                    && !value.is_bool()
-                    || secrets.has_embedded(&words));
+                && words.len() >= 4
+                && !value.is_bool()
+                && secrets.is_in_setting(key, &words);
             let values = axes.iter().filter(|axis| is_secret && axis.0 == *key).flat_map(|axis| &axis.1);
             values
                 .zip(1..)

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use loadgen_scenario::{Scenario, node, secrets::is_secret_name};
+use loadgen_scenario::{Scenario, node, secrets::Secrets};
 
 use super::{build, git::Repository, plan::RepeatedScenario, same};
 use crate::gate::run_folders;
@@ -225,7 +225,7 @@ fn label(named: &str, source: &Source, scenario: Option<&Scenario>) -> String {
         Source::Commit(_, commit) => format!("{named} ({})", &commit[..SHORT_HASH]),
         Source::Setting { key, value } => {
             let moved = scenario.map(Scenario::secret_variables).unwrap_or_default();
-            let is_secret = key.split('.').any(is_secret_name)
+            let is_secret = Secrets::default().is_in_setting(key, value)
                 || moved.values().any(|secret| value.contains(secret.as_str()));
             format!("{key}={}", if is_secret { "…" } else { value })
         }

@@ -318,7 +318,7 @@ impl Stage {
         if self.installed.is_none() {
             console::remark(format_args!("building the {}, {}", SIDES[side], self.labels[side]));
         }
-        let secrets = custom.secrets();
+        let secrets = custom.mask();
         if let Some(trees) = &self.trees
             && self.checkouts[side].is_some()
             && (self.installed.is_none() || self.installs_elsewhere)

@@ -6,7 +6,14 @@ use std::{
     process::Stdio,
 };
 
-use loadgen_cluster::{DriverError, compose::ComposeOptions, error::at_path, launch::Launch};
+use loadgen_cluster::{
+    DriverError,
+    compose::ComposeOptions,
+    error::at_path,
+    launch::Launch,
+    log::{Log, last_lines},
+    mask::Mask,
+};
 use serde_json::Value;
 
 use super::config;
@@ -159,20 +166,17 @@ impl<'a> Cli<'a> {
             format!("--project-directory={}", self.folder.display()),
             format!("--file={}", file.display()),
         ];
-        self.run(&flags, command, self.open_log()?).await
+        self.run(&flags, command, None).await
     }
 
     async fn output(&self, flags: &[String], command: &[&str]) -> Result<String, DriverError> {
         let file = self.scratch.join("output.txt");
-        self.run(flags, command, File::create(&file).map_err(at_path(&file))?).await?;
+        self.run(flags, command, Some(File::create(&file).map_err(at_path(&file))?)).await?;
         fs::read_to_string(&file).map_err(at_path(&file))
     }
 
-    fn open_log(&self) -> Result<File, DriverError> {
-        File::options().create(true).append(true).open(&self.log).map_err(at_path(&self.log))
-    }
-
-    async fn run(&self, flags: &[String], command: &[&str], output: File) -> Result<(), DriverError> {
+    /// Without a file for it, standard output goes to the log too.
+    async fn run(&self, flags: &[String], command: &[&str], output: Option<File>) -> Result<(), DriverError> {
         let words = self
             .program
             .iter()
@@ -186,17 +190,17 @@ impl<'a> Cli<'a> {
         let commands = vec![words.map(str::to_owned).collect()];
         let launch = Launch { commands, env, folder: Some(self.folder.clone()), ..Launch::default() };
         let earlier = fs::read(&self.log).map_or(0, |log| log.len());
-        let streams = [Stdio::null(), output.into(), self.open_log()?.into()];
+        let log = Log::open(&self.log, Mask::of(&self.log)).map_err(at_path(&self.log))?;
+        let to_log = || log.stdio().map_err(at_path(&self.log));
+        let streams = [Stdio::null(), output.map_or_else(to_log, |file| Ok(file.into()))?, to_log()?];
         let mut running = launch.spawn(self.supervisor, streams).map_err(at_path(self.supervisor))?;
         let problem = match tokio::time::timeout(self.options.timeout, running.0.wait()).await {
             Ok(Ok(status)) if status.success() => return Ok(()),
             Ok(_) => "has failed".to_owned(),
             Err(_) => format!("took longer than node.compose_timeout, {:?}", self.options.timeout),
         };
-        let log = fs::read(&self.log).unwrap_or_default();
-        let log = String::from_utf8_lossy(log.get(earlier..).unwrap_or_default());
-        let lines: Vec<_> = log.lines().collect();
-        let last = lines[lines.len().saturating_sub(10)..].join("\n");
+        drop(log);
+        let last = last_lines(&self.log, earlier, 10);
         Err(DriverError::new(format!("`compose {}` {problem}:\n{last}", command[0])))
     }
 }

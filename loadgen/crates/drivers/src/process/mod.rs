@@ -127,7 +127,7 @@ impl Processes {
         for (index, folders) in all_folders.into_iter().enumerate() {
             let spec = Arc::new(system.node(&placements, index, Incarnation::FIRST)?);
             let installed = Installed { incarnation: Incarnation::FIRST, spec, has_data: false }.into();
-            let process = Supervised::new(placements[index].id, folders.record.join("log.txt"));
+            let process = Supervised::new(placements[index].id, folders.log.clone());
             nodes.push(Node { index, process, folders, is_silent: false.into(), installed });
         }
         let data = nodes.iter().map(|node| (node.process.id, node.folders.data.clone())).collect();
@@ -171,7 +171,7 @@ impl Processes {
                 ))
             };
             let ended = timeout(limit, init.run(&self.options.program, log)).await.map_err(late)?;
-            if !ended.map_err(at_path(log))?.success() {
+            if !ended.map_err(at_path(log.path()))?.success() {
                 return Err(node.does_not_start(log_tail(log)));
             }
         }
@@ -206,7 +206,8 @@ impl Processes {
             command.args(words).envs(&launch.env);
             return Ok(command);
         }
-        let config = node.folders.record.join("server.json");
+        let config = node.folders.home.join("server.json");
+        let launch = Launch { exits: Some(node.folders.record.join(loadgen_cluster::log::EXITS)), ..launch };
         let text = serde_json::to_vec_pretty(&launch).map_err(io::Error::other);
         text.and_then(|text| fs::write(&config, text)).map_err(at_path(&config))?;
         let mut command = Command::new(&self.options.program);
@@ -249,7 +250,7 @@ impl Processes {
                     return Ok(());
                 }
                 Err(NotReady::Ended) => log_tail(&process.log),
-                Err(NotReady::Late(why)) => Explanation::with_log(why, &process.log),
+                Err(NotReady::Late(why)) => Explanation::with_log(why, process.log.path()),
             };
         if self.wiring.fabric.is_some() && self.layout.routing == Routing::Transparent {
             let hint = "With network faults, a node has to listen at `{{ bind }}` alone, unless node.network = \"isolated\".";

@@ -5,11 +5,14 @@ use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     os::unix::fs::{PermissionsExt as _, chown, symlink},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use loadgen_cluster::{
     DriverError, LinkNeeds,
     error::{LocalError, at_path},
+    log::Log,
+    mask::Mask,
     process_name,
     retention::Retention,
     spec::{DriverOptions, Layout, Placement, Routing},
@@ -27,6 +30,9 @@ use crate::{
     routes::Routes,
 };
 
+/// The folders of a node, in its home and later in the run directory.
+const FILES: &str = "files";
+const DATA: &str = "data";
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// The network of the nodes.
@@ -84,6 +90,9 @@ fn reserve(reserved: &mut Vec<Socket>) -> io::Result<u16> {
 pub(super) struct Folders {
     /// Its folder in the run directory, with its log.
     pub(super) record: PathBuf,
+    pub(super) log: Arc<Log>,
+    /// The folder around its files during the run.
+    pub(super) home: PathBuf,
     /// Where its files are.
     pub(super) dir: PathBuf,
     pub(super) data: PathBuf,
@@ -91,10 +100,10 @@ pub(super) struct Folders {
     pub(super) assertions: Option<PathBuf>,
     /// The user and group of its processes.
     pub(super) user: Option<(u32, u32)>,
-    /// Holds files and data if that user cannot enter the run directory.
+    /// The home, if that user cannot enter the usual place.
     pub(super) temporary: Option<TempDir>,
     retention: Retention,
-    _log: LogWatcher,
+    _times: LogWatcher,
 }
 
 impl Folders {
@@ -105,27 +114,36 @@ impl Folders {
         fs::create_dir_all(&record).map_err(at_path(&record))?;
         let is_closed =
             |path: &Path| path.metadata().is_ok_and(|file| file.permissions().mode() & 0o001 == 0);
-        let is_unreachable = user.is_some() && options.folder.ancestors().any(is_closed);
+        let usual = options.work.as_ref().unwrap_or(&options.folder);
+        let is_unreachable = user.is_some() && usual.ancestors().any(is_closed);
         let temporary = is_unreachable.then(|| TempDir::with_prefix("veil-"));
         let temporary = temporary.transpose().map_err(at_path(&std::env::temp_dir()))?;
-        let home = temporary.as_ref().map_or(&*record, TempDir::path).to_owned();
+        let home =
+            temporary.as_ref().map_or_else(|| usual.join(process_name(id)), |folder| folder.path().into());
         // The names of another system's files could collide with the run's.
-        let dir = if layout.is_self_contained { home.clone() } else { home.join("files") };
-        let log = LogWatcher::start(record.join("log.txt")).map_err(at_path(&record))?;
+        let dir = if layout.is_self_contained { home.clone() } else { home.join(FILES) };
+        // Data that is to be kept also outlasts a run that is killed.
+        let data = if options.retention.keeps() && user.is_none() { &record } else { &home }.join(DATA);
+        let log = Arc::new(Log::open(&record.join("log.txt"), Mask::of(&record)).map_err(at_path(&record))?);
         let mut folders = Self {
             assertions: None,
-            _log: log,
+            _times: LogWatcher::start(log.clone()).map_err(at_path(&record))?,
+            log,
             record,
+            home: home.clone(),
             dir,
-            data: home.join("data"),
+            data,
             user,
             temporary,
             retention: options.retention.clone(),
         };
         [&home, &folders.dir, &folders.data].into_iter().try_for_each(|path| folders.make(path))?;
+        if home != folders.record {
+            fs::set_permissions(&home, fs::Permissions::from_mode(0o700)).map_err(at_path(&home))?;
+        }
         if let Some(root) = &options.assertions {
             let mut folder = root.join(process_name(id));
-            if is_unreachable {
+            if user.is_some() {
                 let link = std::mem::replace(&mut folder, home.join("sdk"));
                 fs::create_dir_all(root).and_then(|()| symlink(&folder, &link)).map_err(at_path(&link))?;
             }
@@ -155,8 +173,15 @@ impl Drop for Folders {
     fn drop(&mut self) {
         // Only if it is empty.
         let _ = fs::remove_dir(&self.dir);
-        let inside = self.record.join("data");
-        if self.temporary.is_some() && fs::rename(&self.data, &inside).is_ok() {
+        if self.home != self.record && self.dir.exists() {
+            let (mask, files) = (Mask::of(&self.record), self.record.join(FILES));
+            let is_moved = mask.is_empty() && fs::rename(&self.dir, &files).is_ok();
+            if !is_moved && let Err(error) = mask.copy(&self.dir, &files) {
+                veil_env::warn!(%error, path = %files.display(), "the files of the node are not all kept");
+            }
+        }
+        let inside = self.record.join(DATA);
+        if !matches!(self.retention, Retention::Remove) && fs::rename(&self.data, &inside).is_ok() {
             self.data = inside;
             self.temporary = None;
         }

@@ -1,16 +1,12 @@
 //! One process: started, signalled, and watched.
 
-use std::{
-    fs::{self, File},
-    path::Path,
-    process::Stdio,
-    time::Duration,
-};
+use std::{process::Stdio, time::Duration};
 
 use loadgen_cluster::{
     DriverError,
     error::{Explanation, LocalError, at_path},
     launch::{dismiss, pid_of},
+    log::Log,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -78,10 +74,10 @@ pub(super) async fn start(
     is_supervisor: bool,
     limit: Duration,
     node: NodeId,
-    log: &Path,
+    log: &Log,
     on_spawn: impl FnOnce(Pid),
 ) -> Result<Running, DriverError> {
-    let errors = File::options().create(true).append(true).open(log).map_err(at_path(log))?;
+    let errors = log.stdio().map_err(at_path(log.path()))?;
     let failed = |reason: String| DriverError::from(LocalError::Start { node, reason: reason.into() });
     command
         .stdin(Stdio::piped())
@@ -110,13 +106,10 @@ pub(super) async fn start(
 }
 
 /// The last lines of a node's log.
-pub(super) fn log_tail(log: &Path) -> Explanation {
-    let bytes = fs::read(log).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    let lines: Vec<_> = text.lines().rev().take(5).collect();
-    let message = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
+pub(super) fn log_tail(log: &Log) -> Explanation {
+    let message = log.tail(5);
     let message = if message.is_empty() { "it exited without a message" } else { &message };
-    Explanation::with_log(message.to_owned(), log)
+    Explanation::with_log(message.to_owned(), log.path())
 }
 
 /// Sends a signal to a node that is running.

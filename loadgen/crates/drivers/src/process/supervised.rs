@@ -1,8 +1,8 @@
 //! A process that can be started, ended, paused and slowed: a node or a peer process.
 
-use std::{path::PathBuf, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use loadgen_cluster::{Crash, DriverError, error::LocalError, process_name};
+use loadgen_cluster::{Crash, DriverError, error::LocalError, log::Log, process_name};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{process::Command, sync::Mutex};
 use veil_types::NodeId;
@@ -18,14 +18,14 @@ use crate::{clock::NodeClock, procfs};
 pub(super) struct Supervised {
     /// Its number in events and messages.
     pub(super) id: NodeId,
-    pub(super) log: PathBuf,
+    pub(super) log: Arc<Log>,
     pub(super) clock: NodeClock,
     /// `None` while it is down.
     pub(super) child: Mutex<Option<Running>>,
 }
 
 impl Supervised {
-    pub(super) fn new(id: NodeId, log: PathBuf) -> Self {
+    pub(super) fn new(id: NodeId, log: Arc<Log>) -> Self {
         Self { id, log, clock: NodeClock::default(), child: Mutex::default() }
     }
 

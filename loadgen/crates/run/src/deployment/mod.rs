@@ -55,7 +55,7 @@ impl Run {
         let folder = folder::make(&options.out, &options.name, began)?;
         let _lock =
             folder::begin(&folder, &scenario.to_redacted_toml()).inspect_err(|_| folder::discard(&folder))?;
-        let redaction = Redaction::new(scenario, &folder);
+        let redaction = Redaction::new(scenario, &folder).inspect_err(|_| folder::discard(&folder))?;
         Ok(Self { options, folder, began, began_at, stop, redaction, _lock, watching })
     }
 }

@@ -95,7 +95,7 @@ fn key(rule: &str) -> Key<'_> {
 
 impl Data {
     pub(super) fn new(runner: &Runner, search: Option<&Arc<dyn Search>>) -> Result<Self, DriverError> {
-        let (custom, folder) = (&runner.site.custom, runner.site.folder.join(sdk::ROOT));
+        let (custom, folder) = (&runner.site.custom, sdk::root(&runner.site.folder));
         for database in &custom.databases {
             runner.site.host(&format!("database.{}.service", database.label), database.service.as_ref())?;
         }

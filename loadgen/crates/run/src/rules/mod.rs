@@ -30,7 +30,7 @@ use loadgen_record::{
     excused::Excused,
     properties::{Modality, Properties, Source},
 };
-use loadgen_scenario::{Custom, secrets::is_secret_name};
+use loadgen_scenario::Custom;
 use tokio::{sync::watch, time::Instant};
 
 use self::{
@@ -47,8 +47,6 @@ use crate::{progress::Step, search::Search};
 
 /// How long `try` repeats a check.
 const TRIAL_CONVERGENCE: Duration = Duration::from_secs(10);
-/// Shorter values of environment variables are settings, such as `true`.
-const MIN_CREDENTIAL: usize = 8;
 /// Lines of a log get their times up to this much late.
 const LOG_DELAY: Duration = Duration::from_millis(50);
 
@@ -69,17 +67,8 @@ impl Rules {
         seed: u64,
         search: Option<&Arc<dyn Search>>,
     ) -> Result<Self, DriverError> {
-        let mut secrets = site.custom.secrets();
-        // Commands inherit the environment, and may use what the scenario does not mention.
-        for (name, value) in std::env::vars_os() {
-            let is_credential = |value: &&str| value.len() >= MIN_CREDENTIAL && !Path::new(value).exists();
-            if let Some(value) =
-                value.to_str().filter(|_| is_secret_name(&name.to_string_lossy())).filter(is_credential)
-            {
-                secrets.add(value);
-            }
-        }
-        let collector = Collector::start(site.folder.join(sdk::ROOT), Ledger::new(secrets.clone()))
+        let secrets = site.custom.secrets().with_inherited();
+        let collector = Collector::start(sdk::root(&site.folder), Ledger::new(secrets.clone()))
             .map_err(DriverError::new)?;
         let mut names = Vec::from_iter(site.hosts().into_iter().map(|host| (host.id, host.label)));
         if names.is_empty() && !site.custom.node.is_running() {

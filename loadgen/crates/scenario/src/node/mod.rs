@@ -27,7 +27,6 @@ use crate::{
     template::{Template, command, commands},
 };
 
-const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
 const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
 /// Builds and pulls can be slow.
@@ -60,7 +59,7 @@ table! {
         /// whether Compose's services can [reach other hosts and this machine](../testing/compose.md#outbound-traffic)
         egress: bool = flag().or(false).only_for(Scope::Compose);
         /// the services that may [open the copy](../testing/compose.md#services-that-open-the-copy), for example with Docker's socket
-        unconfined: Option<Vec<String>> = list(text()).read(|list: &Item| strings(list, SERVICES)).optional()
+        unconfined: Option<Vec<String>> = list(text()).read(|list: &Item| strings(list, "services such as [\"proxy\"]")).optional()
             .by_default("none").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
         compose_timeout: Duration = positive_duration().or(COMPOSE_TIMEOUT).only_for(Scope::Compose);
@@ -465,6 +464,7 @@ fn has_twins(names: &[String]) -> bool {
 
 /// Reads the Compose project, if there is one. Its paths are still relative, and it has no variables yet.
 fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
+    const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
     const FILES: &str = "the path of a Compose file, or a list of them";
     let Some(item) = keys.compose() else {
         return match NodeKeys::table().given(Scope::Compose, keys) {

@@ -9,31 +9,15 @@ use std::{
 use loadgen_cluster::compose::ComposeOptions;
 use serde_json::Value;
 
-use super::{Names, Secrets, embedded};
+use super::{
+    Names, Secrets,
+    command::{self, split},
+    definition::{is_among, is_path, is_plain, tokens},
+    embedded,
+};
 
-/// In a project, a name that ends with one of these words is that of a secret too.
-const LAST_WORDS: &str = "key keys salt pepper requirepass masterauth";
 /// The value of a name that ends with one of these is public, even if it also serves as a password.
 const PUBLIC_WORDS: &str = "user username db database host domain";
-/// A name that ends with these words is that of a setting, as in `AUTH_LOG_LEVEL`. Hiding its value would change signatures.
-const SETTINGS: &str = "level host domain addr address issuer audience aud realm scope scopes prefix samesite \
-                        strategy routing_key partition_key sort_key cache_key queue_key stream_key";
-/// Settings and stock passwords. Hiding these would garble logs, and protect nothing.
-const COMMON: &str = "true false none null enabled disabled required optional default local localhost basic trust \
-                      admin root guest user test example pass password secret changeme postgres mysql redis";
-/// Programs, by the start of their names, and their short option for a password.
-const SHORT_OPTIONS: [(&str, &str); 6] = [
-    ("mysql", "-p"),
-    ("mariadb", "-p"),
-    ("mongo", "-p"),
-    ("redis-cli", "-a"),
-    ("valkey-cli", "-a"),
-    ("sqlcmd", "-P"),
-];
-/// This many letters and digits in a row are a token under any name.
-const MIN_TOKEN: usize = 20;
-/// Numbers below this are settings, such as a token's lifetime.
-const MIN_NUMBER: u32 = 100_000;
 /// Shorter lines of a secret with several are only its syntax, bytes.
 const MIN_LINE: usize = 8;
 /// A larger file is data, bytes.
@@ -44,13 +28,6 @@ impl Secrets {
     pub(crate) fn of_project(self, project: &ComposeOptions, config: &Value) -> Vec<String> {
         Search { names: self.names, ..Search::default() }.run(project, config)
     }
-}
-
-/// The passwords in a command, as in `mysql -pWORD`. A template has none.
-pub(super) fn in_command(words: &[String], names: &Names) -> impl Iterator<Item = String> + use<> {
-    let mut search = Search { names: names.clone(), ..Search::default() };
-    search.command(words);
-    search.finish().into_iter().filter(|found| !found.contains("{{") && !found.contains("}}"))
 }
 
 #[derive(Default)]
@@ -71,7 +48,7 @@ impl Search {
         let whole = config.to_string();
         for (name, value) in std::env::vars_os() {
             let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };
-            if self.is_name(&name)
+            if self.names.holds(&name, &value)
                 && whole.contains(Value::from(value.as_str()).to_string().trim_matches('"'))
             {
                 self.variable(&name, &value);
@@ -102,13 +79,6 @@ impl Search {
         Vec::from_iter(self.found)
     }
 
-    fn is_name(&self, name: &str) -> bool {
-        let words = format!("_{}", name.to_ascii_lowercase().replace(['-', '.'], "_"));
-        let is_setting = SETTINGS.split(' ').any(|end| words.ends_with(&format!("_{end}")));
-        self.is_marked(name)
-            || (!is_setting && (self.names.contains(name) || is_among(LAST_WORDS, last_word(name))))
-    }
-
     fn is_marked(&self, name: &str) -> bool {
         self.names.marked.iter().any(|marked| marked.eq_ignore_ascii_case(name.trim_start_matches('-')))
     }
@@ -119,11 +89,7 @@ impl Search {
         } else if name != "PWD" && name != "OLDPWD" {
             self.named(name, value);
         }
-        let is_token = |word: &&str| {
-            word.len() >= MIN_TOKEN && word.contains(char::is_numeric) && word.contains(char::is_alphabetic)
-        };
-        self.found
-            .extend(value.split(|c: char| !c.is_ascii_alphanumeric()).filter(is_token).map(str::to_owned));
+        self.found.extend(tokens(name, value).map(str::to_owned));
         // Such as `JAVA_OPTS`.
         self.command(&[value.to_owned()]);
     }
@@ -132,42 +98,15 @@ impl Search {
         if self.is_marked(name) {
             self.marked.insert(value.trim().to_owned());
             self.secret(value);
-        } else if self.is_name(name) && !is_path(value) {
+        } else if self.names.holds(name, value) && !is_path(value) {
             self.secret(value);
         }
     }
 
     fn command(&mut self, words: &[String]) {
-        let mut short = None;
-        for (index, word) in words.iter().enumerate() {
-            self.embedded(word);
-            // Such as the script of `sh -c`.
-            let inner = split(word);
-            if inner.len() > 1 {
-                self.command(&inner);
-            }
-            // Another program follows, whose `-p` is no password.
-            short = short.filter(|_| !is_among("; && || | -- mkdir", word));
-            let program = word.rsplit('/').next().unwrap_or_default();
-            short = SHORT_OPTIONS.iter().find(|(name, _)| program.starts_with(name)).or(short);
-            let next = words.get(index + 1).filter(|next| !next.starts_with('-')).map_or("", String::as_str);
-            let (name, value) = word.split_once('=').unwrap_or((word, next));
-            if let Some(attached) = short.and_then(|(_, option)| word.strip_prefix(option)) {
-                self.secret(if attached.is_empty() { next } else { attached });
-            } else if let Some((_, password)) = word
-                .strip_prefix("-u")
-                .and_then(|user| user.split_once(':'))
-                .filter(|_| !word.contains("://"))
-            {
-                self.secret(password);
-            } else if matches!(name, "-u" | "--user") && !value.contains("://") {
-                self.secret(value.split_once(':').unwrap_or_default().1);
-            } else if inner.len() == 1
-                && (word.starts_with('-') || word.contains('=') || word.ends_with(':') || word == "Bearer")
-                && value != "Bearer"
-            {
-                self.named(name, value);
-            }
+        words.iter().for_each(|word| self.embedded(word));
+        for found in command::find(words, &self.names) {
+            self.secret(&found.value);
         }
     }
 
@@ -176,7 +115,7 @@ impl Search {
         self.found.extend(fields.into_iter().map(|(_, range)| text[range].to_owned()));
     }
 
-    /// Logs are redacted line by line, so each line counts by itself.
+    /// A log may quote a single line.
     fn secret(&mut self, value: &str) {
         self.found.insert(value.trim().to_owned());
         for line in
@@ -187,20 +126,6 @@ impl Search {
                 .extend(assignment(line).map(|(_, value)| value).filter(|value| value.len() >= MIN_LINE));
         }
     }
-}
-
-/// Whether a value is a setting or a stock password.
-pub(super) fn is_plain(value: &str) -> bool {
-    value.is_empty() || is_among(COMMON, value) || value.parse().is_ok_and(|number: u32| number < MIN_NUMBER)
-}
-
-/// Base64 may begin with a slash too, but has capitals.
-fn is_path(value: &str) -> bool {
-    value.starts_with('/') && !value.contains(char::is_uppercase)
-}
-
-fn is_among(list: &str, word: &str) -> bool {
-    list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
 fn last_word(name: &str) -> &str {
@@ -239,21 +164,6 @@ fn assignment(line: &str) -> Option<(String, String)> {
 /// A command, which is a list or a line.
 fn words(command: &Value) -> Vec<String> {
     command.as_array().map_or_else(|| split(&text(command)), |list| list.iter().map(text).collect())
-}
-
-/// The words of a line, roughly as a shell sees them.
-fn split(line: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
-    for c in line.chars() {
-        match quote {
-            Some(open) if c == open => quote = None,
-            None if matches!(c, '"' | '\'') => quote = Some(c),
-            None if c == ';' => words.extend([std::mem::take(&mut word), c.to_string()]),
-            None if c.is_whitespace() => words.push(std::mem::take(&mut word)),
-            _ => word.push(c),
-        }
-    }
-    words.into_iter().chain([word]).filter(|word| !word.is_empty()).collect()
 }
 
 #[cfg(test)]

@@ -12,9 +12,9 @@ type Field<'a> = (&'a str, Range<usize>);
 /// The secrets within a text, in order and without overlaps. In a form, a value may have spaces.
 pub(super) fn find<'a>(text: &'a str, is_form: bool, names: &Names) -> Vec<Field<'a>> {
     let mut found = assignments(text, is_form, names);
-    found.extend(text.match_indices("form-data;").filter_map(|(at, _)| part(text, at, names)));
+    found.extend(text.match_indices("form-data;").filter_map(|(at, _)| part(text, at)));
     found.extend(text.match_indices('<').filter_map(|(at, _)| element(text, at + 1, names)));
-    found.retain(|(_, value)| !value.is_empty());
+    found.retain(|(name, value)| !value.is_empty() && names.holds(name, &text[value.clone()]));
     found.sort_by_key(|(_, value)| (value.start, usize::MAX - value.end));
     found.dedup_by(|next, kept| next.1.start < kept.1.end);
     found
@@ -35,9 +35,9 @@ fn attribute(text: &str, within: Range<usize>, name: &str) -> Option<Range<usize
 }
 
 /// The part of a multipart body whose `Content-Disposition` is at this place.
-fn part<'a>(text: &'a str, at: usize, names: &Names) -> Option<Field<'a>> {
+fn part(text: &str, at: usize) -> Option<Field<'_>> {
     let line_end = at + text[at..].find('\n')?;
-    let name = Some(&text[attribute(text, at..line_end, "name")?]).filter(|name| names.contains(name))?;
+    let name = &text[attribute(text, at..line_end, "name")?];
     let newline = if text[..line_end].ends_with('\r') { "\r\n" } else { "\n" };
     let start = at + text[at..].find(&newline.repeat(2))? + 2 * newline.len();
     // A line of the value may begin with dashes too, as in a PEM file.
@@ -51,7 +51,7 @@ fn element<'a>(text: &'a str, at: usize, names: &Names) -> Option<Field<'a>> {
     let end = at + text[at..].find(['<', '>'])?;
     let tag = text[at..end].split_whitespace().next().filter(|tag| tag.starts_with(char::is_alphabetic))?;
     let labels = ["name", "key"].into_iter().filter_map(|key| Some(&text[attribute(text, at..end, key)?]));
-    let name = tag.rsplit(':').take(1).chain(labels).find(|name| names.contains(name))?;
+    let name = tag.rsplit(':').take(1).chain(labels).find(|name| names.may_hold(name))?;
     if let Some(value) = attribute(text, at..end, "value") {
         return Some((name, value));
     }
@@ -76,12 +76,15 @@ fn last_name(text: &str) -> &str {
 fn assignments<'a>(text: &'a str, is_form: bool, names: &Names) -> Vec<Field<'a>> {
     let name_before = |end: usize| last_name(&text[..end]);
     let mut found: Vec<Field<'a>> = Vec::new();
+    let (mut scanned, mut is_placeholder) = (0, false);
     for (at, sign) in text.match_indices(['=', ':']) {
         let (before, after) = text.split_at(at);
+        let since = &text[std::mem::replace(&mut scanned, at)..at];
+        let (opened, closed) =
+            (since.rfind("{{").max(since.rfind("{%")), since.rfind("}}").max(since.rfind("%}")));
+        is_placeholder = if opened == closed { is_placeholder } else { opened > closed };
         // Within a placeholder, these are Jinja's own signs.
-        if before.rfind("{{").max(before.rfind("{%")) > before.rfind("}}").max(before.rfind("%}"))
-            || found.last().is_some_and(|(_, range)| at < range.end)
-        {
+        if is_placeholder || found.last().is_some_and(|(_, range)| at < range.end) {
             continue;
         }
         let length_until = |start: usize, ends: &[char]| {
@@ -130,7 +133,9 @@ fn assignments<'a>(text: &'a str, is_form: bool, names: &Names) -> Vec<Field<'a>
         } else {
             None
         };
-        found.extend(candidate.filter(|(name, range)| names.contains(name) && !range.is_empty()));
+        found.extend(
+            candidate.filter(|(name, range)| !range.is_empty() && names.holds(name, &text[range.clone()])),
+        );
     }
     found
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use loadgen_cluster::compose::ComposeOptions;
+use loadgen_cluster::{compose::ComposeOptions, mask::Mask};
 
 use super::Custom;
 use crate::secrets::{DISCOVERED, Secrets, Tables};
@@ -26,6 +26,18 @@ impl Custom {
     #[doc(hidden)]
     pub fn secrets(&self) -> Secrets {
         self.tables().secrets()
+    }
+
+    /// What must not be in the output of its programs.
+    #[doc(hidden)]
+    pub fn mask(&self) -> Mask {
+        self.secrets().with_inherited().into_mask()
+    }
+
+    /// Whether the data of its nodes may have secrets, or come from the user's volumes.
+    #[doc(hidden)]
+    pub fn has_private_data(&self) -> bool {
+        self.node.source.project().is_some() || !self.secrets().is_empty()
     }
 
     /// Adds the secrets of its Compose project to its [own](Self::secrets). `config` is the resolved configuration, or null.

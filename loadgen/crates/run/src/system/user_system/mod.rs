@@ -10,7 +10,6 @@ mod start;
 mod upstreams;
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
@@ -229,9 +228,7 @@ impl UserSystem {
 }
 
 fn last_lines(log: &Path) -> String {
-    let text = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
-    let lines: Vec<_> = text.lines().collect();
-    format!("{}\n(its log: {})", lines[lines.len().saturating_sub(8)..].join("\n"), log.display())
+    format!("{}\n(its log: {})", loadgen_cluster::log::last_lines(log, 0, 8), log.display())
 }
 
 impl SystemUnderTest for UserSystem {

@@ -15,9 +15,11 @@ use loadgen_cluster::{
     error::{LocalError, at_path},
     evidence::Observation,
     launch::{Launch, Supervisor},
+    log::Log,
+    mask::Mask,
     operator::{Action, Operator},
 };
-use loadgen_scenario::{Custom, node::ActionCommand, secrets::Secrets};
+use loadgen_scenario::{Custom, node::ActionCommand};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
@@ -44,8 +46,8 @@ pub(super) struct CommandOperator {
     /// The folder for their output.
     pub(super) logs: PathBuf,
     pub(super) effects: Mutex<Vec<(Action, NodeId, Observation)>>,
-    /// The supervisors of what commands have left running.
-    pub(super) background: Mutex<Vec<(Action, NodeId, Supervisor)>>,
+    /// The supervisors of what commands have left running, with their logs.
+    pub(super) background: Mutex<Vec<(Action, NodeId, Supervisor, Log)>>,
 }
 
 impl CommandOperator {
@@ -105,12 +107,13 @@ impl CommandOperator {
 
         let path = self.logs.join(format!("{}-n{node}.txt", action.fault().unwrap_or("replace")));
         fs::create_dir_all(&self.logs).map_err(at_path(&self.logs))?;
-        let log = File::options().create(true).append(true).open(&path).map_err(at_path(&path))?;
-        let start = log.metadata().map_err(at_path(&path))?.len();
-        let streams = [Stdio::null(), Stdio::piped(), log.into()];
+        let log = Log::open(&path, Mask::of(&path)).map_err(at_path(&path))?;
+        let start = path.metadata().map_err(at_path(&path))?.len();
+        let streams = [Stdio::null(), Stdio::piped(), log.stdio().map_err(at_path(&path))?];
         let mut supervisor = launch.spawn(&self.program, streams).map_err(at_path(&self.program))?;
         let ended = timeout(*limit, exit_code(&mut supervisor)).await;
-        let output = tail(&path, start, &self.custom.secrets()).map_err(at_path(&path))?;
+        log.flush();
+        let output = tail(&path, start).map_err(at_path(&path))?;
 
         let record = |observation| self.effects.lock().push((*action, node, observation));
         if let Ok(Some(code)) = ended {
@@ -122,8 +125,8 @@ impl CommandOperator {
         let how = match ended {
             Ok(Some(0)) => {
                 let mut background = self.background.lock();
-                background.retain_mut(|(.., earlier)| matches!(earlier.0.try_wait(), Ok(None)));
-                background.push((*action, node, supervisor));
+                background.retain_mut(|(_, _, earlier, _)| matches!(earlier.0.try_wait(), Ok(None)));
+                background.push((*action, node, supervisor, log));
                 return Ok(());
             }
             Ok(Some(code)) => format!("exited with code {code}"),
@@ -147,7 +150,7 @@ impl Operator for CommandOperator {
             if let Action::Heal(name) = action {
                 self.background
                     .lock()
-                    .retain(|(earlier, at, _)| (*earlier, *at) != (Action::Inject(name), node));
+                    .retain(|(earlier, at, ..)| (*earlier, *at) != (Action::Inject(name), node));
                 // The verdict of an interrupted run lists no failures, and this one may outlast the run.
                 if let Err(error) = &done {
                     loadgen_console::remark(format_args!("{name} may still be in effect: {error}"));
@@ -175,14 +178,13 @@ async fn exit_code(supervisor: &mut Supervisor) -> Option<u8> {
 }
 
 /// The end of what a log has after `start`, as one printable line.
-fn tail(log: &Path, start: u64, secrets: &Secrets) -> io::Result<String> {
-    /// More is read than is kept, so that no secret is cut in two before it is found.
-    const READ: u64 = 16 << 10;
+fn tail(log: &Path, start: u64) -> io::Result<String> {
+    const READ: u64 = 2 * MAX_OUTPUT as u64;
     let mut file = File::open(log)?;
     file.seek(SeekFrom::Start(start.max(file.metadata()?.len().saturating_sub(READ))))?;
     let mut bytes = Vec::new();
     file.take(READ).read_to_end(&mut bytes)?;
-    let text = secrets.redact(&String::from_utf8_lossy(&bytes));
+    let text = String::from_utf8_lossy(&bytes);
     let from = text.ceil_char_boundary(text.len().saturating_sub(MAX_OUTPUT));
     let text = text[from..].replace(veil_types::is_unprintable, " ");
     let words = (from > 0).then_some("…").into_iter().chain(text.split_whitespace());

@@ -11,6 +11,8 @@ use std::{
 
 use loadgen_cluster::{
     launch::Launch,
+    log::Log,
+    mask::Mask,
     spec::{Incarnation, Placement},
 };
 use loadgen_record::file;
@@ -112,7 +114,8 @@ async fn printed_version(program: &Path, folder: &Path, supervisor: &Path) -> Op
     let output = scratch.path().join("version.txt");
     let commands = vec![vec![program.to_string_lossy().into_owned(), "--version".to_owned()]];
     let launch = Launch { commands, folder: Some(scratch.path().to_owned()), ..Launch::default() };
-    let status = tokio::time::timeout(VERSION_TIMEOUT, launch.run(supervisor, &output)).await.ok()?.ok()?;
+    let log = Log::open(&output, Mask::default()).ok()?;
+    let status = tokio::time::timeout(VERSION_TIMEOUT, launch.run(supervisor, &log)).await.ok()?.ok()?;
     let text = fs::read_to_string(output).ok().filter(|_| status.success())?;
     let line = text.lines().find(|line| line.contains(|c: char| c.is_ascii_digit()))?;
     // What follows the number is about the build.
@@ -150,7 +153,7 @@ fn copy_sources(folder: &Path, words: &[String], to: &Path) -> io::Result<()> {
         }
         let copy = to.join(relative);
         fs::create_dir_all(copy.parent().unwrap_or(to))?;
-        fs::copy(&path, copy)?;
+        Mask::of(to).copy(&path, &copy)?;
         let Some(extension) = path.extension() else { continue };
         let text = fs::read_to_string(&path).unwrap_or_default();
         let imports = text

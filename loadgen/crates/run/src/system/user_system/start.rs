@@ -11,6 +11,8 @@ use loadgen_cluster::{
     Cluster, DriverError, NodeStates, ProgramStage,
     access::NodeAccess,
     error::{LocalError, at_path},
+    log::Log,
+    mask::Mask,
     operator::Operator,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
@@ -259,7 +261,10 @@ async fn prepare(custom: &Custom, program: &Path, run: &Path) -> Result<(), Driv
     let Some(command) = custom.preparation().map_err(DriverError::new)?.0 else { return Ok(()) };
     let _step = Step::begin("running node.prepare");
     let log = run.join("prepare.txt");
-    match command.run(program, &log).await.map_err(at_path(&log))?.success() {
+    let output = Log::open(&log, Mask::of(run)).map_err(at_path(&log))?;
+    let status = command.run(program, &output).await.map_err(at_path(&log))?;
+    drop(output);
+    match status.success() {
         true => Ok(()),
         false => Err(DriverError::new(format!("node.prepare has failed:\n{}", last_lines(&log)))),
     }

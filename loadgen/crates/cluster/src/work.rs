@@ -1,0 +1,64 @@
+//! The hidden folder beside a run directory, in which a user's own system has its files, data and assertions during the run.
+//! These may have secrets, so they are not in the run directory, and do not outlast the run.
+
+use std::{
+    ffi::OsString,
+    fs::{self, Permissions},
+    io,
+    os::unix::{fs::PermissionsExt as _, process::CommandExt as _},
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+};
+
+use crate::retention::remove_folder;
+
+/// Removes the folder once its input ends, as it does when the run is killed. By then, the nodes may still be ending.
+const GUARD: &str = r#"read -r line; for attempt in 1 2 3; do sleep 1; rm -rf -- "$1"; done"#;
+
+/// The work folder of a run directory. It is on the same disk, which the user has chosen.
+pub fn of(run: &Path) -> PathBuf {
+    let name = [".".as_ref(), run.file_name().unwrap_or_default(), ".work".as_ref()];
+    run.with_file_name(OsString::from_iter(name))
+}
+
+/// Dropping it removes the folder.
+#[derive(Debug)]
+pub struct WorkFolder {
+    path: PathBuf,
+    guard: Child,
+}
+
+impl WorkFolder {
+    /// Creates that of a run directory.
+    ///
+    /// # Errors
+    /// If it exists, or cannot be created.
+    pub fn create(run: &Path) -> io::Result<Self> {
+        let path = of(run);
+        fs::create_dir(&path)?;
+        let guard = Command::new("/bin/sh")
+            .args(["-c", GUARD, "veil-work-guard"])
+            .arg(&path)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            // Signals for the run's group must not reach it.
+            .process_group(0)
+            .spawn()?;
+        let this = Self { path, guard };
+        // A node may run as another user. Each folder in this one is closed.
+        fs::set_permissions(&this.path, Permissions::from_mode(0o711))?;
+        fs::write(this.path.join(".gitignore"), "*\n")?;
+        Ok(this)
+    }
+}
+
+impl Drop for WorkFolder {
+    fn drop(&mut self) {
+        if let Err(error) = remove_folder(&self.path) {
+            veil_env::warn!(%error, path = %self.path.display(), "the files of the nodes are left behind");
+        }
+        // It may have been killed.
+        let _ = self.guard.kill().and_then(|()| self.guard.wait());
+    }
+}
