@@ -289,12 +289,14 @@ fn main() -> ExitCode {
     let detail = if matches.get_count("verbose") > 0 { Detail::Full } else { Detail::Brief };
     let junit = arguments.command.junit().map(Path::to_owned);
     let ready = ci::ensure_writable(junit.as_deref()).map_err(anyhow::Error::from);
-    ready.and_then(|()| execute(arguments.command, detail)).unwrap_or_else(|error| {
+    let code = ready.and_then(|()| execute(arguments.command, detail)).unwrap_or_else(|error| {
         let why = escape::lines(&console::sentence(&error));
         console::error(&why);
         ci::tell_error(&why, junit.as_deref());
         EXIT_UNUSABLE.into()
-    })
+    });
+    loadgen_cli::before_exit();
+    code
 }
 
 impl Command {

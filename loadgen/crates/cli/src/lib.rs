@@ -320,9 +320,15 @@ pub fn end_on_signals_with(what: String, clean_up: impl FnOnce() + Send + 'stati
             stops.next().await;
             console::aside(what);
             clean_up();
+            before_exit();
             std::process::exit(3);
         });
     });
+}
+
+/// What a program does last, however it ends.
+pub fn before_exit() {
+    console::print_reminders();
 }
 
 /// The tokio runtime of a run or of a load generator.
@@ -337,7 +343,13 @@ pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 
 /// Runs a parsed command line.
 pub fn main(cli: Cli) -> ExitCode {
-    match cli.command {
+    let code = dispatch(cli.command);
+    before_exit();
+    code
+}
+
+fn dispatch(command: Command) -> ExitCode {
+    match command {
         Command::Node(command) => node::main(&command),
         Command::Faults { json } => list_faults(json),
         Command::Generate(args) => generate::main(&args),

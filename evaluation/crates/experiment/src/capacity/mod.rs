@@ -111,6 +111,7 @@ fn listen() -> anyhow::Result<Arc<AtomicBool>> {
             runtime.block_on(stops.next());
             flag.store(true, Ordering::Relaxed);
         }
+        loadgen_cli::before_exit();
         std::process::exit(Verdict::Inconclusive.exit_code().into());
     });
     Ok(stop)

@@ -3,6 +3,7 @@
 mod drain;
 mod final_reads;
 mod operator;
+mod owed_heal;
 mod provenance;
 mod replicas;
 mod running;

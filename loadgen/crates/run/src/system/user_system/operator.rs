@@ -1,6 +1,7 @@
 //! Runs the commands of a scenario's own faults and membership changes, where its clients run.
 
 use std::{
+    collections::{BTreeMap, btree_map::Entry},
     fs::{self, File},
     io::{self, Read as _, Seek as _, SeekFrom},
     path::{Path, PathBuf},
@@ -27,6 +28,8 @@ use tokio::{
 };
 use veil_types::NodeId;
 
+use super::owed_heal::OwedHeal;
+
 /// Prints the exit code of its arguments. A supervisor would wait for their background processes too.
 const WRAPPER: [&str; 4] = ["/bin/sh", "-c", r#"(exec "$@") >&2; echo $?"#, "sh"];
 /// How much of the end of a command's output is evidence, bytes. The log has all of it.
@@ -48,6 +51,8 @@ pub(super) struct CommandOperator {
     pub(super) effects: Mutex<Vec<(Action, NodeId, Observation)>>,
     /// The supervisors of what commands have left running, with their logs.
     pub(super) background: Mutex<Vec<(Action, NodeId, Supervisor, Log)>>,
+    /// The heals of the faults that are in effect, by fault and node.
+    pub(super) owed: Mutex<BTreeMap<(&'static str, NodeId), OwedHeal>>,
 }
 
 impl CommandOperator {
@@ -69,8 +74,7 @@ impl CommandOperator {
         leader: Option<usize>,
     ) -> Result<Launch, DriverError> {
         let context = self.custom.action_context(&self.nodes, target, leader);
-        let mut launch = self.custom.launch(&command.words, &[], &context).map_err(DriverError::new)?;
-        launch.commands[0].splice(..0, WRAPPER.map(str::to_owned));
+        let launch = self.custom.launch(&command.words, &[], &context).map_err(DriverError::new)?;
         Ok(Launch { namespace: self.namespace.clone(), ..launch })
     }
 
@@ -99,11 +103,34 @@ impl CommandOperator {
         }
     }
 
+    fn command(&self, action: Action) -> Option<&ActionCommand> {
+        self.custom.actions().iter().find(|command| command.action == action)
+    }
+
+    /// Prepares the heal of a fault before it is injected.
+    async fn owe_heal(&self, name: &'static str, node: NodeId, target: usize) -> Result<(), DriverError> {
+        let Some(command) = self.command(Action::Heal(name)) else { return Ok(()) };
+        let heal = self.prepare(command, target).await?;
+        if let Entry::Vacant(entry) = self.owed.lock().entry((name, node)) {
+            let (subject, timeout_s) =
+                (format!("the fault {name} at n{node}"), command.timeout.as_secs().max(1));
+            entry.insert(
+                OwedHeal::new(subject, &heal, timeout_s, &Mask::of(&self.logs)).map_err(DriverError::new)?,
+            );
+        }
+        Ok(())
+    }
+
     async fn run(&self, command: &ActionCommand, node: NodeId) -> Result<(), DriverError> {
         let ActionCommand { action, table, timeout: limit, .. } = command;
         let key = action.key();
         let target = self.nodes.iter().position(|own| own["id"] == node);
-        let launch = self.prepare(command, target.ok_or(LocalError::UnknownNode { node })?).await?;
+        let target = target.ok_or(LocalError::UnknownNode { node })?;
+        let mut launch = self.prepare(command, target).await?;
+        launch.commands[0].splice(..0, WRAPPER.map(str::to_owned));
+        if let Action::Inject(name) = action {
+            self.owe_heal(name, node, target).await?;
+        }
 
         let path = self.logs.join(format!("{}-n{node}.txt", action.fault().unwrap_or("replace")));
         fs::create_dir_all(&self.logs).map_err(at_path(&self.logs))?;
@@ -144,16 +171,14 @@ impl CommandOperator {
 impl Operator for CommandOperator {
     fn perform(&self, action: Action, node: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
-            let command = self.custom.actions().iter().find(|command| command.action == action);
-            let Some(command) = command else { return Ok(()) };
+            let Some(command) = self.command(action) else { return Ok(()) };
             let done = self.run(command, node).await;
             if let Action::Heal(name) = action {
                 self.background
                     .lock()
                     .retain(|(earlier, at, ..)| (*earlier, *at) != (Action::Inject(name), node));
-                // The verdict of an interrupted run lists no failures, and this one may outlast the run.
-                if let Err(error) = &done {
-                    loadgen_console::remark(format_args!("{name} may still be in effect: {error}"));
+                if let Some(owed) = self.owed.lock().remove(&(name, node)) {
+                    owed.end(done.is_ok());
                 }
             }
             done

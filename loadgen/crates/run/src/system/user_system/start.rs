@@ -223,6 +223,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem
         logs: run.join("commands"),
         effects: Mutex::default(),
         background: Mutex::default(),
+        owed: Mutex::default(),
     };
     let site = Site {
         custom: custom.clone(),
