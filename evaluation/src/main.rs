@@ -316,6 +316,9 @@ impl Command {
 
 /// Carries out a command, and returns its exit code.
 fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
+    if let Command::Report { run, .. } = &command {
+        loadgen_run::note_results(run);
+    }
     match command {
         Command::Run { run, capacity: true, json, junit } => capacity::main(*run, json, junit.as_deref()),
         Command::Run { run, capacity: false, json, junit } => {

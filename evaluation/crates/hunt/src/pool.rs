@@ -10,6 +10,7 @@ use std::{
 };
 
 use evaluation_experiment::{child, search::Runs};
+use evaluation_report::Folder;
 use loadgen_cli::RunArgs;
 use loadgen_console::signals::Stops;
 use loadgen_record::file;
@@ -48,12 +49,13 @@ impl Judged {
         let name = &self.outcome.folder;
         let kept = unused(&out.join(format!("{}{suffix}", name.display())));
         fs::rename(self.scratch.path().join(name), &kept).map_err(at(&kept))?;
+        loadgen_run::note_results(&kept);
         // Messages about nodes name their logs.
         let old = Path::new(self.scratch.path().file_name().unwrap_or_default()).join(name);
         let new = kept.file_name().unwrap_or_default().to_string_lossy();
-        for path in [file::MANIFEST, "problems.csv"].map(|name| kept.join(name)) {
-            if let Ok(text) = fs::read_to_string(&path) {
-                fs::write(&path, text.replace(&*old.to_string_lossy(), &new)).map_err(at(&path))?;
+        for name in [file::MANIFEST, "problems.csv"] {
+            if let Ok(text) = fs::read_to_string(kept.join(name)) {
+                Folder::open(&kept)?.put(name, text.replace(&*old.to_string_lossy(), &new).as_bytes())?;
             }
         }
         Ok(kept)
@@ -70,20 +72,20 @@ fn unused(path: &Path) -> PathBuf {
 /// Copies a run directory without the data of its nodes, for a further finding of that run.
 pub(crate) fn copy_run(folder: &Path) -> Result<PathBuf> {
     fn copy(from: &Path, to: &Path, depth: u32) -> io::Result<()> {
-        fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {
             let entry = entry?;
             let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
             if kind.is_file() {
                 fs::copy(entry.path(), to)?;
             } else if kind.is_dir() && depth > 0 {
+                fs::create_dir(&to)?;
                 copy(&entry.path(), &to, depth - 1)?;
             }
         }
         Ok(())
     }
     let to = unused(folder);
-    copy(folder, &to, 2).map_err(at(&to))?;
+    loadgen_run::make_private(&to).and_then(|()| copy(folder, &to, 2)).map_err(at(&to))?;
     Ok(to)
 }
 
@@ -127,7 +129,7 @@ pub(crate) struct Pool {
 impl Pool {
     pub(crate) fn new(args: &RunArgs) -> Result<Self> {
         let out = &args.output;
-        fs::create_dir_all(out).map_err(at(out))?;
+        loadgen_run::make_output(out).map_err(at(out))?;
         scratch::remove_abandoned(out);
         Ok(Self {
             out: out.to_owned(),

@@ -21,6 +21,7 @@ pub(crate) struct Scratch {
 impl Scratch {
     pub(crate) fn new(out: &Path) -> io::Result<Self> {
         let folder = TempDir::with_prefix_in(PREFIX, out)?;
+        fs::write(folder.path().join(".gitignore"), "*\n")?;
         // It only gets its name once it is locked, and some file systems have no locks.
         let file = tempfile::NamedTempFile::new_in(&folder)?;
         let lock = match file.as_file().lock_shared() {

@@ -47,6 +47,8 @@ pub struct Checker {
     writes: Writes,
     /// For each rule, the wrong rows that were there before the load, or have been reported.
     remembered: Vec<HashSet<String>>,
+    /// For each written rule, the wrong rows that were there before the load. They are violations; `None` if there were too many.
+    untouched: Vec<Option<HashSet<String>>>,
     /// The rules that have been reported as findings of their own, each with its group.
     reported: BTreeMap<usize, Vec<usize>>,
     /// For each acknowledged rule, the values before the load. Another run may have sent the same.
@@ -67,6 +69,7 @@ impl Checker {
     pub(crate) fn with(databases: Vec<Database>, rules: Vec<DataRule>, writes: Writes) -> Self {
         let (remembered, older) = (vec![HashSet::new(); rules.len()], vec![Copies::default(); rules.len()]);
         Self {
+            untouched: vec![Some(HashSet::new()); rules.len()],
             databases,
             rules,
             writes,
@@ -108,7 +111,11 @@ impl Checker {
                 let reason = format!("more than {MAX_BEFORE} rows violate it before the load");
                 return Err(DataError::Rule { name: name.clone(), reason });
             }
-            self.remembered[index].extend(rows.into_iter().filter(|_| support.is_some()).map(|row| row.text));
+            let texts = HashSet::from_iter(rows.iter().map(|row| row.text.clone()));
+            match support {
+                Some(_) => self.remembered[index].extend(texts),
+                None => self.untouched[index] = (rows.len() <= MAX_BEFORE).then_some(texts),
+            }
         }
         Ok(())
     }
@@ -173,6 +180,10 @@ impl Checker {
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
                 let mut new = sent.wrong(&header, &rows, &self.older[*index]);
                 new.retain(|row| !self.remembered[*index].contains(&row.text));
+                for row in &mut new {
+                    row.is_untouched =
+                        self.untouched[*index].as_ref().is_none_or(|rows| rows.contains(&row.text));
+                }
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));
             }
         }

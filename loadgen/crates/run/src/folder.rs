@@ -1,24 +1,81 @@
-//! The folder of a run.
+//! The folder of a run, and of other results.
 
 use std::{
     fs::{self, File},
     io::Write as _,
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown},
     path::{Path, PathBuf},
     time::SystemTime,
 };
 
 use loadgen_record::file;
+use parking_lot::Mutex;
 use veil_env::files::LockFile;
 
 use crate::RunError;
 
-/// Creates a new folder `<name>-<UTC time>` in `out`. Also creates `out` if it is missing.
+const GITIGNORE: &str = ".gitignore";
+
+/// The folders that belong to the user of `sudo` when this process ends.
+static RESULTS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+/// The IDs of the user and the group that have started this process with `sudo`.
+fn sudo_user() -> Option<(u32, u32)> {
+    let id = |name| std::env::var(name).ok()?.parse().ok();
+    id("SUDO_UID").zip(id("SUDO_GID")).filter(|_| rustix::process::geteuid().is_root())
+}
+
+fn give_to_user(path: &Path) {
+    // Not every file system has owners.
+    let _ = sudo_user().map(|(user, group)| lchown(path, Some(user), Some(group)));
+}
+
+/// Notes a folder of results to which this process adds files. See [`hand_over`].
+pub fn note_results(folder: &Path) {
+    if sudo_user().is_some_and(|(user, _)| folder.metadata().is_ok_and(|found| found.uid() == user)) {
+        RESULTS.lock().push(folder.to_owned());
+    }
+}
+
+/// After `sudo`, gives the user all files in those folders of results that are the user's.
+pub fn hand_over() {
+    let mut paths = std::mem::take(&mut *RESULTS.lock());
+    while let Some(path) = paths.pop() {
+        give_to_user(&path);
+        if path.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+            paths.extend(fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path()));
+        }
+    }
+}
+
+/// Creates the folder for run directories, if it is missing.
+///
+/// # Errors
+/// If it cannot be created.
+pub fn make_output(out: &Path) -> std::io::Result<()> {
+    let missing = Vec::from_iter(out.ancestors().take_while(|path| !path.exists()));
+    fs::create_dir_all(out)?;
+    missing.into_iter().for_each(give_to_user);
+    Ok(())
+}
+
+/// Creates a folder of results that only the user can open, and that git ignores.
+///
+/// # Errors
+/// If it exists, or cannot be created.
+pub fn make_private(folder: &Path) -> std::io::Result<()> {
+    fs::DirBuilder::new().mode(0o700).create(folder)?;
+    give_to_user(folder);
+    note_results(folder);
+    fs::write(folder.join(GITIGNORE), "*\n")
+}
+
+/// Creates a new [private](make_private) folder `<name>-<UTC time>` in `out`. Also creates `out` if it is missing.
 ///
 /// # Errors
 /// If one of them cannot be created.
 pub fn make(out: &Path, name: &str, began: SystemTime) -> Result<PathBuf, RunError> {
-    fs::create_dir_all(out).map_err(error(out))?;
+    make_output(out).map_err(error(out))?;
     // Absolute, because nodes get paths inside it.
     let out = out.canonicalize().map_err(error(out))?;
     let stamp: String = humantime::format_rfc3339_seconds(began)
@@ -30,7 +87,7 @@ pub fn make(out: &Path, name: &str, began: SystemTime) -> Result<PathBuf, RunErr
     loop {
         let suffix = if number == 1 { String::new() } else { format!("-{number}") };
         let folder = out.join(format!("{name}-{stamp}{suffix}"));
-        match fs::create_dir(&folder) {
+        match make_private(&folder) {
             Ok(()) => return Ok(folder),
             Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => number += 1,
             Err(e) => return Err(error(&folder)(e)),
@@ -43,7 +100,11 @@ pub fn make(out: &Path, name: &str, began: SystemTime) -> Result<PathBuf, RunErr
 /// # Errors
 /// If it cannot be created.
 pub fn temporary(prefix: &str) -> std::io::Result<tempfile::TempDir> {
-    tempfile::Builder::new().prefix(prefix).permissions(fs::Permissions::from_mode(0o700)).tempdir()
+    let folder =
+        tempfile::Builder::new().prefix(prefix).permissions(fs::Permissions::from_mode(0o700)).tempdir()?;
+    give_to_user(folder.path());
+    note_results(folder.path());
+    Ok(folder)
 }
 
 /// Writes the scenario to the folder. The returned lock shows others that the run is in progress.
@@ -69,7 +130,11 @@ pub(crate) struct RunLock {
 /// Removes the folder of a run that could not begin. If it contains more than the scenario, it is kept, because the
 /// logs of nodes may explain the reason.
 pub(crate) fn discard(run: &Path) {
-    let more = |entries: fs::ReadDir| entries.flatten().any(|entry| entry.file_name() != file::SCENARIO);
+    let more = |entries: fs::ReadDir| {
+        entries
+            .flatten()
+            .any(|entry| ![file::SCENARIO, GITIGNORE].iter().any(|name| entry.file_name() == *name))
+    };
     if fs::read_dir(run).is_ok_and(|entries| !more(entries)) {
         // A remaining folder does no harm.
         let _ = fs::remove_dir_all(run);

@@ -46,7 +46,9 @@ pub use available::{on_this_machine, with_services};
 use deployment::{Deployment, Run};
 pub use dry_run::DryRun;
 pub use error::RunError;
-pub use folder::{make as make_folder, temporary as temporary_folder};
+pub use folder::{
+    hand_over, make as make_folder, make_output, make_private, note_results, temporary as temporary_folder,
+};
 pub use loadgen_cluster::retention::{HeldData, Retention};
 pub use loadgen_record::is_running;
 use loadgen_scenario::{Origin, Scenario, ScenarioChange};

@@ -1,8 +1,7 @@
 //! What one command needs for all its runs: the versions, a calm machine, and a folder.
 
-use std::{fs, path::PathBuf, time::SystemTime};
+use std::{path::PathBuf, time::SystemTime};
 
-use anyhow::Context as _;
 use loadgen_console as console;
 use loadgen_run::make_folder;
 use loadgen_scenario::Driver;
@@ -62,8 +61,6 @@ impl<'a> Session<'a> {
         }
         limit.map(machine::ensure_calm).transpose()?;
         let out = make_folder(&args.out, "regress", SystemTime::now())?;
-        // It is usually in the user's working tree.
-        fs::write(out.join(".gitignore"), "*\n").with_context(|| out.display().to_string())?;
         Ok(Self { plans, args, versions, out, interrupts: Interrupts::listen()? })
     }
 

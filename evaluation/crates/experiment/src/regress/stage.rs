@@ -76,7 +76,8 @@ impl Stage {
         interrupts: &Interrupts,
     ) -> anyhow::Result<Self> {
         let mut stage = Self {
-            scratch: TempDir::with_prefix("veil-regress-").context("cannot create a temporary folder")?,
+            scratch: loadgen_run::temporary_folder("veil-regress-")
+                .context("cannot create a temporary folder")?,
             name: plan.name.clone(),
             scenarios: scenarios.clone(),
             labels: versions.labels.clone(),

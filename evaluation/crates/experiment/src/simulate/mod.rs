@@ -11,7 +11,6 @@ mod vary;
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
@@ -220,7 +219,8 @@ async fn keep(
     })
     .await?;
     let path = run.join(LEAST);
-    fs::write(&path, least.to_toml()).with_context(|| path.display().to_string())?;
+    loadgen_run::note_results(&run);
+    evaluation_report::Folder::open(&run)?.put(LEAST, least.to_toml().as_bytes())?;
     Ok(Kept { run, faults: least.faults.len(), least: path })
 }
 

@@ -92,6 +92,21 @@ async fn check(site: &Site, checker: &mut Checker) -> Vec<Violation> {
     found
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_row_that_was_wrong_before_the_load_is_reported_but_not_quoted() {
+    let site = Site::sqlite();
+    site.execute(SCHEMA).await;
+    let rule = "rule.paid = { description = 'none is paid', query = \"SELECT reference FROM orders WHERE status = 'paid'\" }";
+    let mut learned = Learned { tables: rule.parse().unwrap(), ..Learned::default() };
+    let database = toml::Table::from_iter([("db".to_owned(), site.database.to_table().into())]);
+    learned.tables.insert("database".to_owned(), database.into());
+    let mut checker = begin(&site, &learned).await;
+    site.execute(&order(100)[0]).await;
+    let detail = check(&site, &mut checker).await.remove(0).detail;
+    assert!(detail.contains("a row from before the load") && detail.contains("r'100"), "{detail}");
+    assert!(!detail.contains("without a charge"), "{detail}");
+}
+
 async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
     let learned = learn(&site).await;
     let mut described = Vec::from_iter(parse(&learned).1.into_iter().map(|rule| rule.description));
