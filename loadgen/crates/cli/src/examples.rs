@@ -67,7 +67,7 @@ pub struct InitArgs {
     #[arg(long, value_name = "FILE")]
     scenario: Option<PathBuf>,
     /// For har, the server whose requests are kept, such as https://api.shop.example. The default is the one that looks
-    /// like the application.
+    /// like the application. A new scenario aims at another host than this machine only with this option.
     #[arg(long, value_name = "URL")]
     origin: Option<String>,
     #[command(flatten)]

@@ -29,8 +29,16 @@ pub(super) fn write(file: &Path, origin: Option<&str>, scenario: Option<&Path>) 
     let existing =
         exists.then(|| fs::read_to_string(path)).transpose().with_context(|| path.display().to_string())?;
     let converted = || anyhow::Ok(convert(&read(file)?, origin, existing.as_deref())?);
-    let Conversion { text, files, notes } =
+    let Conversion { text, files, notes, remote } =
         converted().with_context(|| format!("{}: nothing was written", file.display()))?;
+    // An existing scenario has its own nodes.
+    if let Some(remote) = remote.filter(|_| origin.is_none() && !exists) {
+        anyhow::bail!(
+            "{}: nothing was written: the load would repeat your requests at {remote}, which is not this machine. If that \
+             is right, add `--origin {remote}`. To send them to another system, name its scenario with `--scenario FILE`",
+            file.display()
+        );
+    }
     for (name, content) in files {
         // Its path has the hash of its content, so one that exists is the same, or the user has edited it.
         let body = path.with_file_name("").join(name);

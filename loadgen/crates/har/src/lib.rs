@@ -23,6 +23,7 @@ mod words;
 use std::collections::BTreeMap;
 
 use loadgen_scenario::{ScenarioError, ScenarioText};
+use url::{Host, Url};
 
 pub use self::compare::{Difference, Reference, Replay};
 use self::{archive::Archive, journey::Journey};
@@ -73,6 +74,8 @@ pub struct Conversion {
     pub files: BTreeMap<String, Vec<u8>>,
     /// What its user should know.
     pub notes: Vec<String>,
+    /// The server of its requests, unless that is this machine.
+    pub remote: Option<String>,
 }
 
 /// Converts the requests to one server: the one at `origin`, or else the one that looks like the application.
@@ -110,5 +113,15 @@ pub fn convert(har: &[u8], origin: Option<&str>, existing: Option<&str>) -> Resu
     notes.extend(
         existing.map(|_| "the rate in load.stages counts whole flows, so it may need to be lower".to_owned()),
     );
-    Ok(Conversion { text, files: journey.files, notes })
+    let remote = Some(recording.origin).filter(|origin| !is_local(origin));
+    Ok(Conversion { text, files: journey.files, notes, remote })
+}
+
+fn is_local(origin: &str) -> bool {
+    match Url::parse(origin).as_ref().map(Url::host) {
+        Ok(Some(Host::Domain(name))) => name == "localhost" || name.ends_with(".localhost"),
+        Ok(Some(Host::Ipv4(address))) => address.is_loopback() || address.is_unspecified(),
+        Ok(Some(Host::Ipv6(address))) => address.is_loopback() || address.is_unspecified(),
+        _ => false,
+    }
 }

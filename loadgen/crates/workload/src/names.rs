@@ -19,6 +19,11 @@ impl Names {
         Self { run: Some(Entropy::from_system().draw(|rng| rng.random())) }
     }
 
+    /// What all names end with.
+    pub fn suffix(self) -> String {
+        self.run.map(|run| format!("-{run:08x}")).unwrap_or_default()
+    }
+
     /// One of the users that are registered before the first stage, by number: `u0000007`.
     pub(crate) fn user(self, number: u32) -> UserName {
         self.name('u', u64::from(number))
@@ -46,8 +51,7 @@ impl Names {
 
     /// Letters, digits and a hyphen: within the alphabet and the length of names.
     fn text(self, letter: char, number: u64) -> String {
-        let run = self.run.map(|run| format!("-{run:08x}")).unwrap_or_default();
-        format!("{letter}{number:07}{run}")
+        format!("{letter}{number:07}{}", self.suffix())
     }
 }
 

@@ -116,6 +116,14 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
 
     // Others may also use an existing cluster at any time, so each run uses new names there.
     let names = if cluster.is_some() { Names::default() } else { Names::of_this_run() };
+    if cluster.is_none() {
+        loadgen_console::aside(format_args!(
+            "the load registers {} test users in the running cluster, and more if its mix does. They stay there with their \
+             images and groups; their names end with {}",
+            system.users(&scenario.load),
+            names.suffix()
+        ));
+    }
     let _step = Step::begin(match system.users(&scenario.load) {
         0 => "starting the clients".to_owned(),
         users => format!("registering {users} users"),
