@@ -34,6 +34,7 @@ pub mod properties;
 pub mod quantity;
 mod readback;
 mod redaction;
+mod replace;
 pub mod resources;
 mod rows;
 mod stages;

@@ -174,7 +174,7 @@ impl Manifest {
         let details = stored.interruptions.iter_mut().map(|interruption| &mut interruption.detail);
         details.chain(&mut stored.manifest.interrupted).for_each(|text| *text = secrets.redact(text));
         let text = serde_json::to_string_pretty(&stored).map_err(|e| RecordError::malformed(path, e))?;
-        std::fs::write(path, text + "\n").map_err(|e| RecordError::io(path, e))
+        crate::replace::replace(path, text + "\n")
     }
 
     /// Reads a manifest.

@@ -123,7 +123,7 @@ impl Readback {
     pub fn write(&self, path: &Path) -> Result<(), RecordError> {
         let mut bytes = [MAGIC.as_slice(), &[VERSION]].concat();
         bytes.extend(codec::encode(self).map_err(|e| RecordError::malformed(path, e))?);
-        std::fs::write(path, bytes).map_err(|e| RecordError::io(path, e))
+        crate::replace::replace(path, bytes)
     }
 
     /// Reads a readback.

@@ -1,6 +1,6 @@
 //! Tables of a run directory: CSV files with a header.
 
-use std::{collections::BTreeSet, fs, io::ErrorKind, path::Path};
+use std::{collections::BTreeSet, io::ErrorKind, path::Path};
 
 use csv::StringRecord;
 use serde::{Serialize, de::DeserializeOwned};
@@ -30,7 +30,7 @@ pub(crate) fn write<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> 
     let table = redaction::table(path, table, |row: T| row.check(Bounds::of(path)).is_ok())
         .and_then(escape_formulas)
         .map_err(|e| RecordError::malformed(path, e))?;
-    fs::write(path, table).map_err(|e| RecordError::io(path, e))
+    crate::replace::replace(path, table)
 }
 
 /// Users open these files in spreadsheets too.

@@ -26,6 +26,14 @@ pub enum RunError {
         /// The error of the system.
         source: std::io::Error,
     },
+    /// The load is over, but its last files cannot be written.
+    #[error("the run is not completely recorded; once there is room, `evaluation report {}` reports it as far as it got", .folder.display())]
+    Incomplete {
+        /// The run directory.
+        folder: PathBuf,
+        /// What could not be written.
+        source: Box<Self>,
+    },
     /// The run directory cannot be written.
     #[error(transparent)]
     Record(#[from] RecordError),

@@ -121,6 +121,24 @@ pub(crate) fn begin(run: &Path, scenario: &str) -> Result<RunLock, RunError> {
     write().map_err(error(&path))
 }
 
+/// Keeps room on the disk of a run for its last tables and its report, until the result is dropped.
+pub(crate) fn reserve_room(run: &Path) -> Option<File> {
+    const BYTES: u64 = 4 << 20;
+    let file = tempfile::tempfile_in(run).ok()?;
+    rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, BYTES).ok().map(|()| file)
+}
+
+/// Replaces the scenario of a run in progress. The file has the run's lock, so it is overwritten, once there is room.
+pub(crate) fn update_scenario(run: &Path, scenario: &str) -> std::io::Result<()> {
+    let mut file = File::options().write(true).open(run.join(file::SCENARIO))?;
+    let length = scenario.len() as u64;
+    match rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, length) {
+        Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => file.write_all(scenario.as_bytes())?,
+        Err(error) => return Err(error.into()),
+    }
+    file.set_len(length)
+}
+
 /// Held during a run. The kernel releases it when the process ends.
 #[derive(Debug)]
 pub(crate) struct RunLock {

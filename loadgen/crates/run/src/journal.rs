@@ -3,6 +3,7 @@
 
 use std::{
     fs::File,
+    io::Write as _,
     path::{Path, PathBuf},
     sync::mpsc::{self, RecvTimeoutError},
     thread::{self, JoinHandle},
@@ -11,6 +12,7 @@ use std::{
 
 use loadgen_record::{Event, Manifest, RecordError, file};
 use serde::Serialize;
+use tokio::sync::watch;
 
 use crate::{observe::Samples, probe::Probe};
 
@@ -21,6 +23,8 @@ const PERIOD: Duration = Duration::from_millis(200);
 pub(crate) struct Journal {
     faults: mpsc::Sender<Event>,
     thread: JoinHandle<Result<(), RecordError>>,
+    /// Its sender is dropped when the thread ends.
+    running: watch::Receiver<()>,
 }
 
 impl Journal {
@@ -34,7 +38,9 @@ impl Journal {
     ) -> Result<Self, RecordError> {
         let (faults, injected) = mpsc::channel();
         let to = folder.to_owned();
+        let (is_running, running) = watch::channel(());
         let write = move || {
+            let _is_running = is_running;
             let mut events = Table::create(to.join(file::EVENTS))?;
             let mut nodes = Table::create(to.join(file::NODES))?;
             let machine =
@@ -61,13 +67,19 @@ impl Journal {
             }
         };
         let thread = thread::Builder::new().name("journal".to_owned()).spawn(write);
-        Ok(Self { faults, thread: thread.map_err(|error| RecordError::io(folder, error))? })
+        Ok(Self { faults, running, thread: thread.map_err(|error| RecordError::io(folder, error))? })
     }
 
     /// Records a fault or a heal.
     pub(crate) fn note(&self, event: Event) {
         // If the thread has ended, `finish` says why.
         let _ = self.faults.send(event);
+    }
+
+    /// Waits until it can no longer write.
+    pub(crate) async fn failed(&self) {
+        // Nothing is ever sent.
+        let _ = self.running.clone().changed().await;
     }
 
     /// Writes what is left, and ends the probe. This blocks.
@@ -77,25 +89,36 @@ impl Journal {
     }
 }
 
-/// A CSV file that grows.
+/// A CSV file that grows by whole rows.
 struct Table {
     path: PathBuf,
-    writer: csv::Writer<File>,
+    file: File,
+    length: u64,
 }
 
 impl Table {
     fn create(path: PathBuf) -> Result<Self, RecordError> {
         let file = File::create(&path).map_err(|error| RecordError::io(&path, error))?;
-        // Large enough that a write ends with a whole row.
-        let writer = csv::WriterBuilder::new().buffer_capacity(1 << 16).from_writer(file);
-        Ok(Self { path, writer })
+        Ok(Self { path, file, length: 0 })
     }
 
     fn append(&mut self, rows: impl IntoIterator<Item: Serialize>) -> Result<(), RecordError> {
-        for row in rows {
-            self.writer.serialize(row).map_err(|error| RecordError::malformed(&self.path, error))?;
+        let mut rows = rows.into_iter().peekable();
+        if rows.peek().is_none() {
+            return Ok(());
         }
-        self.writer.flush().map_err(|error| RecordError::io(&self.path, error))
+        let mut writer = csv::WriterBuilder::new().has_headers(self.length == 0).from_writer(Vec::new());
+        for row in rows {
+            writer.serialize(row).map_err(|error| RecordError::malformed(&self.path, error))?;
+        }
+        let bytes = writer.into_inner().map_err(|error| RecordError::malformed(&self.path, error))?;
+        self.file.write_all(&bytes).map_err(|error| {
+            // A full disk may have taken a part of a row.
+            let _ = self.file.set_len(self.length);
+            RecordError::io(&self.path, error)
+        })?;
+        self.length += bytes.len() as u64;
+        Ok(())
     }
 }
 
@@ -116,7 +139,7 @@ mod tests {
     fn starting_does_not_wait_for_the_disk() {
         let folder = tempfile::tempdir().unwrap();
         // Opening a named pipe blocks until somebody reads it, like a file on a stalled disk.
-        let stalled = folder.path().join(file::UNFINISHED);
+        let stalled = folder.path().join(file::EVENTS);
         assert!(Command::new("mkfifo").arg(&stalled).status().unwrap().success());
         let manifest: Manifest = serde_json::from_str(MANIFEST).unwrap();
         let (started, journal) = mpsc::channel();
@@ -124,8 +147,8 @@ mod tests {
         thread::spawn(move || drop(started.send(Journal::start(&path, written, Samples::default(), None))));
 
         let journal = journal.recv_timeout(Duration::from_secs(60)).expect("it waits for the disk").unwrap();
-        let text = std::fs::read_to_string(&stalled).unwrap();
-        assert_eq!(serde_json::from_str::<Manifest>(&text).unwrap(), manifest);
+        let _reader = File::open(&stalled).unwrap();
         journal.finish().unwrap();
+        assert_eq!(Manifest::read(&folder.path().join(file::UNFINISHED)).unwrap(), manifest);
     }
 }

@@ -71,8 +71,12 @@ pub use watching::WatchOptions;
 pub async fn run(options: RunOptions, stop: watch::Receiver<bool>) -> Result<PathBuf, RunError> {
     let run = Run::begin(admit(options, &stop).await?, stop).await?;
     let deployment = Deployment::start(&run).await?;
+    let reserve = folder::reserve_room(&run.folder);
     let recording = deployment.exercise(&run).await?.tear_down(&run).await;
-    recording.write(&run)?;
+    drop(reserve);
+    recording
+        .write(&run)
+        .map_err(|source| RunError::Incomplete { folder: run.folder.clone(), source: source.into() })?;
     Ok(run.folder)
 }
 

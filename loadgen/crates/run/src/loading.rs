@@ -81,7 +81,7 @@ pub(crate) async fn load(
         loading;
     let scenario = &options.scenario;
     let (ending, halted) = watch::channel(false);
-    let (halt, stop) = (halt(stop.clone(), watching.broken(), &ending), halted);
+    let (halt, stop) = (halt(stop.clone(), watching.broken(), journal, &ending), halted);
     let (controls, to_generators) = mpsc::unbounded_channel();
     let (told, mut happened) = mpsc::unbounded_channel::<Event>();
     let (forward, injected) = mpsc::unbounded_channel();
@@ -220,17 +220,18 @@ pub(crate) async fn load(
     }
 }
 
-/// Signals the end of the load when the user requests it, or a limit can no longer hold. The future never completes.
+/// Signals the end of the load when the user requests it, a limit can no longer hold, or nothing can be recorded. The
+/// future never completes.
 async fn halt<T>(
     mut user: watch::Receiver<bool>,
     mut broken: watch::Receiver<Option<String>>,
+    journal: &Journal,
     ending: &watch::Sender<bool>,
 ) -> T {
     tokio::select! {
         Ok(_) = user.wait_for(|stop| *stop) => {}
         Ok(_) = broken.wait_for(Option::is_some) => {}
-        // The sender is gone, so wait forever.
-        else => std::future::pending().await,
+        () = journal.failed() => {}
     }
     ending.send_replace(true);
     std::future::pending().await

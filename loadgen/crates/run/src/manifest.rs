@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Why a run is not complete, until it says otherwise.
-const UNFINISHED: &str = "it did not finish: its process was killed, or has crashed";
+const UNFINISHED: &str = "it did not finish: its process was killed or has crashed, or its disk was full";
 
 /// The maximum length of the error texts, bytes; readers of a manifest refuse longer ones.
 const MAX_LISTED: usize = MAX_REASON / 2;

@@ -21,6 +21,7 @@ use loadgen_record::{
     write_events, write_node_samples, write_stage_samples,
 };
 use tokio::time::Instant;
+use veil_env::os_error::with_causes;
 use veil_types::NodeId;
 
 use super::Run;
@@ -91,7 +92,9 @@ impl Exercised {
         };
         // Its other tables are written again later, in order of time.
         if let Err(error) = journal.finish() {
-            veil_env::warn!(%error, "the measurements of the machine are not complete");
+            let detail =
+                format!("the load was ended, because it could not be recorded: {}", with_causes(&error));
+            ended.failures.insert(0, Interruption::new(Cause::HistoryDamaged, detail));
         }
         let (transitions, observed) = (observer.transitions(), observer.finish());
         manifest::add_nodes(manifest, system.nodes(), &state.ids);

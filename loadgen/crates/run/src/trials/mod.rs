@@ -435,8 +435,10 @@ impl Trials<'_> {
         let elapsed = Duration::from_millis(self.start.elapsed().as_millis() as u64 + 1);
         extend(&mut course.scenario.load, elapsed);
         course.scenario.fit_load_to_faults();
-        let (path, text) = (self.folder.join(file::SCENARIO), course.scenario.to_redacted_toml());
-        if let Ok(Err(error)) = executor::spawn_blocking(move || std::fs::write(path, text)).await {
+        let (run, text) = (self.folder.to_owned(), course.scenario.to_redacted_toml());
+        if let Ok(Err(error)) =
+            executor::spawn_blocking(move || crate::folder::update_scenario(&run, &text)).await
+        {
             let detail = format!("cannot write {}: {error}", file::SCENARIO);
             course.injected.failures.push(Interruption::new(Cause::HistoryDamaged, detail));
         }

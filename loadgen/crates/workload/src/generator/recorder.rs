@@ -17,7 +17,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{Load, OperationId, OutcomeKind, client::OperationNames};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use veil_env::executor;
 
 use super::message::Counts;
@@ -76,8 +76,11 @@ pub struct Recorder {
     counters: Arc<Counters>,
 }
 
-/// The writing thread. The channel receives its result.
-pub struct Writing(oneshot::Receiver<Result<Counted, RecordError>>);
+/// The writing thread.
+pub struct Writing {
+    result: oneshot::Receiver<Result<Counted, RecordError>>,
+    has_failed: watch::Receiver<bool>,
+}
 
 impl Recorder {
     /// Creates a history at `path`, for operations of `load`. The records of `before` come first. Latencies are
@@ -96,7 +99,7 @@ impl Recorder {
         let mut history = HistoryWriter::create(path)?;
         let lines: Lines = Arc::new(Mutex::new(Some(Vec::new())));
         let (mut incoming, counted) = (lines.clone(), counters.clone());
-        let (ended, writing) = oneshot::channel();
+        let ((ended, result), (failed, has_failed)) = (oneshot::channel(), watch::channel(false));
         let work = async move {
             step_back();
             let write = async {
@@ -113,11 +116,12 @@ impl Recorder {
             let written = write.await;
             // The disk may be full. Lines that cannot be written must not fill up the memory.
             incoming.lock().take();
+            failed.send_replace(written.is_err());
             // The receiver may have ended already.
             let _ = ended.send(written);
         };
         executor::spawn_thread("load-record", work).map_err(|e| RecordError::io(path, e))?;
-        Ok((Self { lines, counters }, Writing(writing)))
+        Ok((Self { lines, counters }, Writing { result, has_failed }))
     }
 
     /// Records that an operation is being sent.
@@ -213,12 +217,19 @@ fn step_back() {
 }
 
 impl Writing {
+    /// Waits until nothing can be written any more, as on a full disk.
+    pub async fn failed(&self) {
+        if self.has_failed.clone().wait_for(|has_failed| *has_failed).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Waits until everything is on disk, and returns how much was recorded. All recorders must have been dropped.
     ///
     /// # Errors
     /// When something could not be written.
     pub async fn finish(self) -> Result<Counted, RecordError> {
         // A panic of the thread was already reported.
-        self.0.await.expect("the thread that writes the history ends in order")
+        self.result.await.expect("the thread that writes the history ends in order")
     }
 }

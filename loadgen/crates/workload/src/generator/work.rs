@@ -7,6 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use futures_util::future::select_all;
 use loadgen_cluster::{access::Routed, pool::Part};
 use loadgen_photos::Photos;
 use loadgen_record::{
@@ -134,7 +135,8 @@ pub(super) async fn generate(
         tokio::select! {
             Ok(_) = stop.wait_for(|stop| *stop) => halt.send_replace(true),
             Ok(_) = defect.wait_for(Option::is_some) => halt.send_replace(true),
-            else => false,
+            // Load that is not recorded only disturbs the system.
+            _ = select_all(writing_flows.iter().chain([&writing]).map(|one| Box::pin(one.failed()))) => halt.send_replace(true),
         };
         std::future::pending::<()>().await;
     };
