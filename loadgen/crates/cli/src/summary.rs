@@ -7,14 +7,14 @@ use std::{
     time::Duration,
 };
 
-use hdrhistogram::Histogram;
 use loadgen_console::table;
-use loadgen_record::{HistoryReader, HistoryRecord, RecordError, file, interval::Reasons};
+use loadgen_record::{
+    HistoryReader, HistoryRecord, RecordError, file,
+    interval::Reasons,
+    statistics::{LatencyRecorder, Precision},
+};
 use loadgen_scenario::{OperationId, OutcomeKind, Scenario};
 use serde::Serialize;
-
-/// The maximum latency that is distinguished, in nanoseconds: one hour. Longer ones count as this one.
-const LONGEST_NS: u64 = 3_600_000_000_000;
 
 /// The summary of a run. Only operations that were due outside warm-up stages count.
 #[derive(Debug, Clone, Serialize)]
@@ -71,15 +71,14 @@ pub struct Latency {
 }
 
 impl Latency {
-    fn of(times: &Histogram<u64>) -> Option<Self> {
-        let ms = |ns: u64| ns as f64 / 1e6;
-        let quantile = |q| ms(times.value_at_quantile(q));
-        (!times.is_empty()).then(|| Self {
-            mean_ms: times.mean() / 1e6,
-            p50_ms: quantile(0.5),
-            p95_ms: quantile(0.95),
-            p99_ms: quantile(0.99),
-            max_ms: ms(times.max()),
+    fn of(times: LatencyRecorder) -> Option<Self> {
+        let times = times.finish();
+        Some(Self {
+            mean_ms: times.mean_ms()?,
+            p50_ms: times.quantile_ms(0.5)?,
+            p95_ms: times.quantile_ms(0.95)?,
+            p99_ms: times.quantile_ms(0.99)?,
+            max_ms: times.quantile_ms(1.0)?,
         })
     }
 }
@@ -88,7 +87,7 @@ impl Latency {
 struct Tally {
     offered: u64,
     outcomes: BTreeMap<&'static str, u64>,
-    answered: Histogram<u64>,
+    answered: LatencyRecorder,
 }
 
 impl Tally {
@@ -107,17 +106,16 @@ impl Tally {
 
     fn operations(self) -> Operations {
         let Self { offered, outcomes, answered } = self;
-        Operations { offered, outcomes, latency: Latency::of(&answered) }
+        Operations { offered, outcomes, latency: Latency::of(answered) }
     }
 }
 
-fn times() -> Histogram<u64> {
-    // These bounds are valid: 1 ns to an hour, with three digits.
-    Histogram::new_with_bounds(1, LONGEST_NS, 3).expect("valid bounds")
+fn times() -> LatencyRecorder {
+    LatencyRecorder::new(Precision::ThreeDigits)
 }
 
-fn note(times: &mut Histogram<u64>, ns: i64) {
-    times.saturating_record(u64::try_from(ns).unwrap_or(0).clamp(1, LONGEST_NS));
+fn note(times: &mut LatencyRecorder, ns: i64) {
+    times.add(Some(u64::try_from(ns).unwrap_or(0)));
 }
 
 impl Summary {
@@ -186,7 +184,7 @@ impl Summary {
             measured_s: measured.as_secs_f64(),
             offered_per_s: rate(all.offered, measured),
             answered_per_s: rate(if stopped { arrived_by_last_due } else { arrived }, measured),
-            send_error: Latency::of(&late),
+            send_error: Latency::of(late),
             all,
             operations: kinds
                 .into_iter()

@@ -5,6 +5,7 @@
 //! start of the first stage, whose time of day is in the header as `StartTime` and `BaseTime`.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{BufWriter, Error, Write as _},
     path::{Path, PathBuf},
@@ -26,7 +27,6 @@ use crate::{
 };
 
 const INTERVAL_NS: u64 = 1_000_000_000;
-const TAGS: usize = OperationId::COUNT * OutcomeKind::ALL.len();
 
 /// Writes `latency.hlog`.
 pub struct LatencyLog {
@@ -35,8 +35,10 @@ pub struct LatencyLog {
     serializer: V2DeflateSerializer,
     /// The current interval, from 0.
     interval: u64,
-    /// One histogram for each operation and outcome, created when it is first needed, and then reused.
-    histograms: Vec<Option<Histogram<u32>>>,
+    /// Its latencies with their counts, by operation and index of the outcome. A histogram for each would take 200 kB.
+    latencies: BTreeMap<(OperationId, usize), Vec<(u64, u32)>>,
+    /// Serves one line after the other.
+    histogram: Histogram<u32>,
     names: OperationNames,
 }
 
@@ -52,7 +54,9 @@ impl LatencyLog {
             out: BufWriter::new(File::create(path).map_err(io)?),
             serializer: V2DeflateSerializer::new(),
             interval: 0,
-            histograms: vec![None; TAGS],
+            latencies: BTreeMap::new(),
+            histogram: Histogram::new_with_bounds(1, MAX_LATENCY_NS, LATENCY_DIGITS)
+                .map_err(|e| RecordError::malformed(path, e))?,
             names: OperationNames::default(),
         };
         IntervalLogWriterBuilder::new()
@@ -89,37 +93,33 @@ impl LatencyLog {
         let Ok(at_ns) = u64::try_from(at_ns) else {
             return Ok(());
         };
-        self.histogram(at_ns / INTERVAL_NS, kind, outcome)?.saturating_record(latency_ns);
+        self.latencies(at_ns / INTERVAL_NS, kind, outcome)?.push((latency_ns, 1));
         Ok(())
     }
 
     /// Adds an interval of another log. Intervals must come in order.
     ///
     /// # Errors
-    /// If a completed interval cannot be written, or the histogram has another format.
+    /// If a completed interval cannot be written.
     pub fn add(&mut self, line: &LatencyLine) -> Result<(), RecordError> {
-        let added = self.histogram(line.interval, line.kind, line.outcome)?.add(&line.histogram);
-        added.map_err(|e| RecordError::malformed(&self.path, e))
+        let counts =
+            line.histogram.iter_recorded().map(|bin| (bin.value_iterated_to(), bin.count_at_value()));
+        self.latencies(line.interval, line.kind, line.outcome)?.extend(counts);
+        Ok(())
     }
 
-    /// The histogram of an operation and outcome, in the current interval or a later one.
-    fn histogram(
+    /// The latencies of an operation and outcome, in the current interval or a later one.
+    fn latencies(
         &mut self,
         interval: u64,
         kind: OperationId,
         outcome: OutcomeKind,
-    ) -> Result<&mut Histogram<u32>, RecordError> {
+    ) -> Result<&mut Vec<(u64, u32)>, RecordError> {
         if interval > self.interval {
             self.write_interval()?;
             self.interval = interval;
         }
-        match &mut self.histograms[tag_index(kind, outcome)] {
-            Some(histogram) => Ok(histogram),
-            slot => Ok(slot.insert(
-                Histogram::new_with_bounds(1, MAX_LATENCY_NS, LATENCY_DIGITS)
-                    .map_err(|e| RecordError::malformed(&self.path, e))?,
-            )),
-        }
+        Ok(self.latencies.entry((kind, outcome as usize)).or_default())
     }
 
     /// Writes the last interval.
@@ -137,31 +137,18 @@ impl LatencyLog {
         let mut log = IntervalLogWriterBuilder::new()
             .begin_log_with(&mut self.out, &mut self.serializer)
             .map_err(|e| RecordError::io(&self.path, e))?;
-        for kind in OperationId::all() {
-            for outcome in OutcomeKind::ALL {
-                let Some(histogram) = &mut self.histograms[tag_index(kind, outcome)] else {
-                    continue;
-                };
-                if histogram.is_empty() {
-                    continue;
-                }
-                let tag = format!("{}.{}", self.names.of(kind), outcome.name());
-                log.write_histogram(histogram, start, Duration::from_nanos(INTERVAL_NS), Tag::new(&tag))
-                    .map_err(|e| match e {
-                        IntervalLogWriterError::IoError(e) => RecordError::io(&self.path, e),
-                        IntervalLogWriterError::SerializeError(e) => {
-                            RecordError::io(&self.path, Error::other(e))
-                        }
-                    })?;
-                histogram.reset();
-            }
+        for ((kind, outcome), latencies) in std::mem::take(&mut self.latencies) {
+            self.histogram.reset();
+            latencies.into_iter().for_each(|(ns, count)| self.histogram.saturating_record_n(ns, count));
+            let tag = format!("{}.{}", self.names.of(kind), OutcomeKind::ALL[outcome].name());
+            log.write_histogram(&self.histogram, start, Duration::from_nanos(INTERVAL_NS), Tag::new(&tag))
+                .map_err(|e| match e {
+                    IntervalLogWriterError::IoError(e) => RecordError::io(&self.path, e),
+                    IntervalLogWriterError::SerializeError(e) => RecordError::io(&self.path, Error::other(e)),
+                })?;
         }
         Ok(())
     }
-}
-
-fn tag_index(kind: OperationId, outcome: OutcomeKind) -> usize {
-    kind.index() * OutcomeKind::ALL.len() + outcome as usize
 }
 
 #[cfg(test)]

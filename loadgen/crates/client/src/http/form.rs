@@ -9,7 +9,7 @@ use loadgen_scenario::{
 };
 use url::form_urlencoded::Serializer;
 
-use super::Error;
+use super::{Error, payload::Payload};
 
 /// The content type and the body. `files` has the content of each upload, and `unique` makes the boundary.
 pub(super) fn encode(
@@ -17,17 +17,17 @@ pub(super) fn encode(
     files: &[Bytes],
     unique: u64,
     mut render: impl FnMut(&Template) -> Result<String, TemplateError>,
-) -> Result<(String, Bytes), Error> {
+) -> Result<(String, Payload), Error> {
     if !form.is_multipart {
         let mut body = Serializer::new(String::new());
         for (name, value) in &form.fields {
             body.append_pair(name, &render(value)?);
         }
-        return Ok(("application/x-www-form-urlencoded".to_owned(), body.finish().into()));
+        return Ok(("application/x-www-form-urlencoded".to_owned(), Payload::from_iter([body.finish()])));
     }
     let boundary = format!("veil-{}", &blake3::hash(&unique.to_le_bytes()).to_hex()[..24]);
     let head = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
-    let mut body = Vec::with_capacity(files.iter().map(Bytes::len).sum::<usize>() + 1024);
+    let (mut parts, mut body) = (Vec::new(), Vec::new());
     for (name, value) in &form.fields {
         write!(body, "{head}{}\r\n\r\n{}\r\n", quoted(name), render(value)?)?;
     }
@@ -44,11 +44,14 @@ pub(super) fn encode(
             quoted(name),
             quoted(&filename)
         )?;
-        body.extend_from_slice(content);
+        parts.extend([Bytes::from(std::mem::take(&mut body)), content.clone()]);
         body.extend_from_slice(b"\r\n");
     }
     write!(body, "--{boundary}--\r\n")?;
-    Ok((format!("multipart/form-data; boundary={boundary}"), body.into()))
+    Ok((
+        format!("multipart/form-data; boundary={boundary}"),
+        parts.into_iter().chain([body.into()]).collect(),
+    ))
 }
 
 fn quoted(name: &str) -> String {

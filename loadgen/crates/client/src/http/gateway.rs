@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use hyper::{Method, Uri, header::HOST};
 use loadgen_cluster::requests::is_gateway_error;
@@ -57,7 +56,7 @@ fn root_request(plan: &Plan, node: &Node) -> Message {
         method: Method::GET,
         target: Uri::from_static("/"),
         headers: headers.collect(),
-        body: Bytes::new(),
+        body: Default::default(),
         follows_redirects: false,
         takes_cookies: false,
     }

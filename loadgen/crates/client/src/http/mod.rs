@@ -8,6 +8,7 @@ mod gateway;
 mod login;
 mod origin;
 mod page;
+mod payload;
 mod plan;
 mod response;
 mod rows;
@@ -132,7 +133,8 @@ impl Http {
             let Request { body_file, form, .. } = &plan.request;
             let uploads = form.iter().flat_map(|form| &form.files).map(|(_, upload)| ("files", &upload.file));
             for (key, file) in body_file.iter().map(|file| ("body_file", file)).chain(uploads) {
-                plan.files.push(read(key, &custom.folder, file)?.into());
+                plan.files
+                    .push(payload::shared(&custom.folder.join(file), || read(key, &custom.folder, file))?);
             }
         }
         let mut tables = Vec::new();

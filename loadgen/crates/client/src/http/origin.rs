@@ -14,8 +14,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use http_body_util::Full;
 use hyper::{
     HeaderMap, Method, Uri,
     body::Incoming,
@@ -35,7 +33,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use veil_env::network::{BoxedStream, Network as _, Tcp, first_of};
 
-use super::trace::Trace;
+use super::{payload::Payload, trace::Trace};
 
 /// The maximum number of headers in a response, and their size with HTTP/2 in bytes.
 const MAX_HEADERS: usize = 1000;
@@ -45,8 +43,6 @@ const HTTP2_CONNECTIONS: usize = 16;
 /// How often a request is tried that servers have provably not processed.
 const MAX_ATTEMPTS: u32 = 8;
 
-type Body = Full<Bytes>;
-
 /// A request, ready to be sent to any server.
 #[derive(Debug, Clone)]
 pub(super) struct Message {
@@ -54,7 +50,7 @@ pub(super) struct Message {
     /// Its path and query.
     pub(super) target: Uri,
     pub(super) headers: HeaderMap,
-    pub(super) body: Bytes,
+    pub(super) body: Payload,
     pub(super) follows_redirects: bool,
     /// Whether it uses its user's cookie jar.
     pub(super) takes_cookies: bool,
@@ -92,21 +88,21 @@ pub(super) struct Origin {
 /// The connections of a user, or of those who share them.
 #[derive(Default)]
 struct Pool {
-    idle: Vec<http1::SendRequest<Body>>,
+    idle: Vec<http1::SendRequest<Payload>>,
     multiplexed: Vec<Arc<Multiplexed>>,
 }
 
-type Http2Driver = http2::Connection<TokioIo<BoxedStream>, Body, TokioExecutor>;
+type Http2Driver = http2::Connection<TokioIo<BoxedStream>, Payload, TokioExecutor>;
 
 /// An HTTP/2 connection. Its pool has one reference to it, and so has each open stream.
 pub(super) struct Multiplexed {
-    sender: http2::SendRequest<Body>,
+    sender: http2::SendRequest<Payload>,
     /// Only this knows the server's limit on streams. `None` once it has ended.
     driver: Arc<Mutex<Option<Pin<Box<Http2Driver>>>>>,
 }
 
 impl Multiplexed {
-    fn start(sender: http2::SendRequest<Body>, driver: Http2Driver) -> Arc<Self> {
+    fn start(sender: http2::SendRequest<Payload>, driver: Http2Driver) -> Arc<Self> {
         let driver = Arc::new(Mutex::new(Some(Box::pin(driver))));
         let shared = Arc::new(Self { sender, driver: driver.clone() });
         tokio::spawn(poll_fn(move |context| {
@@ -134,7 +130,7 @@ impl Pool {
 
 /// A connection that a request is using.
 pub(super) enum Connection {
-    Http1(http1::SendRequest<Body>),
+    Http1(http1::SendRequest<Payload>),
     Http2(Arc<Multiplexed>),
 }
 
@@ -222,8 +218,8 @@ impl Origin {
         }
     }
 
-    fn request(&self, message: &Message, connection: &Connection) -> Result<hyper::Request<Body>, String> {
-        let mut request = hyper::Request::new(Full::new(message.body.clone()));
+    fn request(&self, message: &Message, connection: &Connection) -> Result<hyper::Request<Payload>, String> {
+        let mut request = hyper::Request::new(message.body.clone());
         *request.method_mut() = message.method.clone();
         *request.headers_mut() = message.headers.clone();
         *request.uri_mut() = match connection {
@@ -383,7 +379,7 @@ fn is_closed(error: &hyper::Error) -> bool {
 }
 
 /// Whether a request was never sent, or an HTTP/2 server has said that it will not process it.
-fn is_unprocessed(error: &TrySendError<hyper::Request<Body>>) -> bool {
+fn is_unprocessed(error: &TrySendError<hyper::Request<Payload>>) -> bool {
     let is_refused = |error: &h2::Error| {
         error.is_remote()
             && match error.reason() {

@@ -18,7 +18,7 @@ use loadgen_scenario::{
 };
 use serde_json::Value;
 
-use super::{Error, body::ENCODINGS, form, origin::Message};
+use super::{Error, body::ENCODINGS, form, origin::Message, payload::Payload};
 
 /// A request with the headers that all share.
 pub(super) struct Plan {
@@ -175,13 +175,13 @@ impl Plan {
             false => (Uri::default(), Some(path)),
         };
         let (form_type, mut body) = match (&request.body, &request.form) {
-            (Some(body), _) => (None, Bytes::from(body.render_in(contexts, random)?)),
+            (Some(body), _) => (None, Payload::from_iter([body.render_in(contexts, random)?])),
             (_, Some(form)) => {
                 let (kind, body) =
                     form::encode(form, &self.files, *random, |value| value.render_in(contexts, random))?;
                 (Some(kind), body)
             }
-            (None, None) => (None, self.files.first().cloned().unwrap_or_default()),
+            (None, None) => (None, self.files.iter().take(1).cloned().collect()),
         };
         let mut headers = HeaderMap::with_capacity(request.headers.len() + 6);
         for (name, value) in &request.headers {
@@ -197,7 +197,7 @@ impl Plan {
         if let Some(kind) = form_type.filter(|kind| kind.starts_with("multipart") || !self.has_form_type()) {
             headers.insert(CONTENT_TYPE, kind.try_into()?);
         }
-        let is_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
+        let is_json = matches!(body.start().trim_ascii_start().first(), Some(b'{' | b'['));
         let defaults = [
             (USER_AGENT, Some(concat!("veil/", env!("CARGO_PKG_VERSION")))),
             (ACCEPT, Some("*/*")),
@@ -210,12 +210,12 @@ impl Plan {
         }
         if request.gzip {
             let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-            encoder.write_all(&body)?;
-            body = encoder.finish()?.into();
+            body.parts().iter().try_for_each(|part| encoder.write_all(part))?;
+            body = Payload::from_iter([encoder.finish()?]);
         }
         let method = Method::from_bytes(request.method.as_bytes())?;
         // Some servers refuse these methods without a length.
-        if !body.is_empty() || [Method::POST, Method::PUT, Method::PATCH].contains(&method) {
+        if !body.parts().is_empty() || [Method::POST, Method::PUT, Method::PATCH].contains(&method) {
             headers.insert(CONTENT_LENGTH, body.len().into());
         }
         for name in &request.omitted_headers {

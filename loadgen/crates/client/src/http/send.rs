@@ -57,7 +57,7 @@ impl Sent<'_> {
             method: self.message.method.to_string(),
             url: format!("{}{}", self.origin.url(), self.message.target),
             headers: pairs(&self.message.headers),
-            body: self.message.body.to_vec(),
+            body: self.message.body.parts().concat(),
             status: reply.head.status.as_u16(),
             redirected: reply.redirected.as_ref().map(|(url, _)| url.clone()),
             response_headers: pairs(&reply.head.headers),
@@ -152,7 +152,7 @@ impl Http {
             let reply = exchanged.as_mut().ok().and_then(|reply| reply.as_mut().ok());
             Box::new((
                 log,
-                Fields::of_request(target, headers, body),
+                Fields::of_request(target, headers, body.start()),
                 reply.map(|reply| received(reply)).unwrap_or_default(),
             ))
         });
@@ -323,7 +323,7 @@ impl Http {
                     form.fields.iter().map(|(name, _)| name).chain(form.files.iter().map(|(name, _)| name));
                 format!("with the fields {}", Vec::from_iter(names.map(String::as_str)).join(", ")).into()
             }
-            None => String::from_utf8_lossy(&message.body[..message.body.len().min(SMALL)]),
+            None => String::from_utf8_lossy(&message.body.start()[..message.body.start().len().min(SMALL)]),
         };
         format!("→ {} {host}{} {}", message.method, message.target, body.trim())
     }

@@ -6,7 +6,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use bytes::Bytes;
 use hyper::{
     Method, StatusCode, Uri,
     header::{
@@ -248,7 +247,7 @@ impl Transport {
             };
             if becomes_get {
                 message.method = Method::GET;
-                message.body = Bytes::new();
+                message.body = Default::default();
                 for name in [CONTENT_TYPE, CONTENT_LENGTH, CONTENT_ENCODING] {
                     message.headers.remove(name);
                 }
