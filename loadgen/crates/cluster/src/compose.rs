@@ -19,7 +19,7 @@ pub struct ComposeOptions {
     pub env: BTreeMap<String, String>,
     /// What replaces writable bind mounts and external resources.
     pub external: External,
-    /// The ports at which the scenario's client may connect to this machine.
+    /// The ports at which the scenario's client and commands may connect to this machine.
     pub local_ports: Vec<u16>,
     /// Whether the scenario runs programs of its own, whose addresses are unknown.
     pub has_programs: bool,

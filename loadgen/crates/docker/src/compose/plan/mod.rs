@@ -56,7 +56,7 @@ pub(super) struct Inputs<'a> {
     pub(super) exists: fn(&Path) -> bool,
     /// Whether a port of this machine is free: for UDP, or else for TCP.
     pub(super) is_free: fn(u16, bool) -> bool,
-    /// The ports at which the scenario's client may connect to this machine.
+    /// The ports at which the scenario's client and commands may connect to this machine.
     pub(super) local_ports: &'a [u16],
     /// Whether the scenario runs programs of its own, whose addresses are unknown.
     pub(super) has_programs: bool,
@@ -141,7 +141,7 @@ pub(super) enum PlanError {
     )]
     UsesPublishedPort { service: String, port: u16, why: &'static str },
     #[error(
-        "the client connects to localhost:{port}, which would be your own stack: the run does not publish that port, because {why}; use the node's `host` and `port` instead"
+        "the client or a command connects to localhost:{port}, which would be your own stack: the run does not publish that port, because {why}; use the node's `host` and `port` instead"
     )]
     ClientUsesPublishedPort { port: u16, why: &'static str },
     #[error(

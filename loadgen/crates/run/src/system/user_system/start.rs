@@ -105,15 +105,6 @@ impl Blueprint for CustomNodes {
     }
 }
 
-/// Whether the client has a `Host` header, and no URL of its own. A `localhost:PORT` in it is then never dialled.
-fn only_names_host(custom: &Custom) -> bool {
-    let Driving::Http(requests) = &custom.client.driving else { return false };
-    custom.client.http.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("host"))
-        && requests.values().map(|request| &request.path).all(|path| {
-            path.source().starts_with('/') || !(path.source().contains("://") || path.uses("vars"))
-        })
-}
-
 /// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `custom` gets the
 /// secrets of a Compose project.
 async fn launch_nodes(
@@ -138,10 +129,7 @@ async fn launch_nodes(
     let origin = match &custom.node.source {
         Source::Commands => None,
         Source::Image(name) => Some(Origin::Image(name.clone())),
-        Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(|mut project| {
-            if only_names_host(custom) {
-                project.local_ports.clear();
-            }
+        Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(|project| {
             let listener = discovery.insert(SecretDiscovery::new(custom, &project, run));
             Origin::Compose(project, listener.clone())
         }),
