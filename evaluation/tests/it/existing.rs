@@ -39,6 +39,7 @@ fn check(child: Child, which: &str) {
     let Output { status, stdout, stderr } = child.wait_with_output().unwrap();
     let (stdout, stderr) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert_eq!(status.code(), Some(0), "{which}: {stdout}\n{stderr}");
+    assert!(stderr.contains("test users in the running cluster"), "{stderr}");
 }
 
 #[test]

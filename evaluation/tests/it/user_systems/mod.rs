@@ -27,6 +27,7 @@ mod recovery;
 mod resources;
 mod restarts;
 mod rules;
+mod run_directory;
 pub(crate) mod server;
 mod service_links;
 mod services;

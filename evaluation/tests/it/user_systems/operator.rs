@@ -61,6 +61,29 @@ fn ctrl_c_heals_a_fault() {
 }
 
 #[test]
+fn a_fault_is_healed_after_the_run_was_killed() {
+    let Some(project) = project() else { return };
+    let options = ["run", "scenario.toml", "--duration", "100s", "--fault", "drain:n1@1s"];
+    let mut run = project.command(&options).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let marker = project.path().join("drained");
+    wait_until("the fault is injected", || marker.exists());
+    run.kill().and_then(|()| run.wait()).unwrap();
+    wait_until("the fault is healed", || !marker.exists());
+}
+
+#[test]
+fn the_last_line_gives_the_command_of_a_heal_that_has_failed() {
+    let Some(project) = project() else { return };
+    let heal = r#"--set=node.faults.drain.heal=["sh", "-c", "test -e repaired && rm drained"]"#;
+    let (code, printed) = project.output(&["run", "scenario.toml", "--fault=drain:n1@1s+100ms", heal]);
+    let command = printed.lines().last().unwrap().split_once("its heal has failed. To heal it, type: ");
+    assert!(code == 3 && command.is_some(), "{printed}");
+    fs::write(project.path().join("repaired"), "").unwrap();
+    assert!(Command::new("sh").args(["-c", command.unwrap().1]).status().unwrap().success());
+    assert!(!project.path().join("drained").exists());
+}
+
+#[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn etcd_stays_linearizable_while_it_is_administered() {
     if has(&["etcd", "etcdctl"]) {

@@ -55,3 +55,15 @@ fn what_works_only_once_passes_try_but_not_the_comparison() {
         assert!(code == 1 && printed.split_once("error: ").unwrap().1.contains(part), "{printed}");
     }
 }
+
+#[test]
+fn a_new_scenario_aims_at_another_host_only_if_it_is_named() {
+    let project = Project::empty();
+    let request = json!({ "method": "POST", "url": "https://shop.invalid/orders" });
+    let entries = json!([{ "request": request, "response": { "status": 200, "content": { "text": "{}" } } }]);
+    fs::write(project.path().join("a.har"), json!({ "log": { "entries": entries } }).to_string()).unwrap();
+    let (code, printed) = project.output(&["init", "har", "a.har"]);
+    assert!(code == 2 && printed.contains("add `--origin https://shop.invalid`"), "{printed}");
+    assert!(!project.path().join("scenario.toml").exists());
+    assert_eq!(project.output(&["init", "har", "a.har", "--origin=shop.invalid"]).0, 0);
+}
