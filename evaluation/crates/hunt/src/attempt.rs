@@ -81,8 +81,6 @@ pub struct AttemptArgs {
 pub(crate) enum Message {
     /// A warning for the user.
     Notice(String),
-    /// The subject of a line that the hunt is to print last, and that line unless it is settled.
-    Reminder(String, Option<String>),
     /// The system works. The answer is a line with the next trial as a scenario, or `null`.
     Steady(Box<Status>),
     /// The first fault of that trial has been injected.
@@ -226,12 +224,8 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     });
     // It ends with the run, whose error is in the reply.
     let listener = Arc::downgrade(&parent);
-    loadgen_console::listen(Box::new(move |told| {
-        let message = match told {
-            loadgen_console::Told::Aside(line) => Message::Notice(line),
-            loadgen_console::Told::Reminder(subject, line) => Message::Reminder(subject, line),
-        };
-        _ = listener.upgrade().map(|parent| parent.send(&message));
+    loadgen_console::listen(Box::new(move |line| {
+        _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)));
     }));
     let mut options = RunOptions {
         retention: Retention::keep_if(args.keep_data),

@@ -200,7 +200,6 @@ impl Pool {
                         loadgen_console::aside(evaluation_run::escape::lines(&line));
                     }
                 }
-                Message::Reminder(subject, line) => loadgen_console::remind(subject, line),
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
                 Message::Steady(status) => {
                     let trial = chooser

@@ -78,6 +78,10 @@ fn the_last_line_gives_the_command_of_a_heal_that_has_failed() {
     let (code, printed) = project.output(&["run", "scenario.toml", "--fault=drain:n1@1s+100ms", heal]);
     let command = printed.lines().last().unwrap().split_once("its heal has failed. To heal it, type: ");
     assert!(code == 3 && command.is_some(), "{printed}");
+    let regress = ["regress", "scenario.toml", "--base=vars.a=1", "--head=vars.a=2", "--allow-same", heal];
+    let fault = r#"--set=fault=[{ at = "1s", do = "drain", target = "n1", heal = "100ms" }]"#;
+    let (code, compared) = project.output(&[&regress[..], &[fault]].concat());
+    assert!(code == 2 && compared.lines().last() == printed.lines().last(), "{compared}");
     fs::write(project.path().join("repaired"), "").unwrap();
     assert!(Command::new("sh").args(["-c", command.unwrap().1]).status().unwrap().success());
     assert!(!project.path().join("drained").exists());

@@ -329,7 +329,7 @@ pub fn end_on_signals_with(what: String, clean_up: impl FnOnce() + Send + 'stati
 /// What a program does last, however it ends.
 pub fn before_exit() {
     loadgen_run::hand_over();
-    console::print_reminders();
+    console::reminders::print();
 }
 
 /// The tokio runtime of a run or of a load generator.

@@ -14,7 +14,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rustix::fs::{FallocateFlags, OFlags, fallocate, fcntl_setfl};
+use rustix::fs::{FallocateFlags, MemfdFlags, OFlags, fallocate, fcntl_setfl, memfd_create};
 
 use crate::mask::{CHUNK, Mask};
 
@@ -51,7 +51,20 @@ impl Log {
         if mask.is_empty() {
             return Ok(Self { path: path.to_owned(), output: log, spool: None });
         }
-        let output = tempfile::tempfile_in(veil_env::files::folder_of(path))?;
+        Self::spooled(path, tempfile::tempfile_in(veil_env::files::folder_of(path))?, mask, log)
+    }
+
+    /// The same for a program that must work even if the disk is full. What the disk does not take is lost.
+    ///
+    /// # Errors
+    /// If this process has too many open files.
+    pub fn lossy(path: &Path, mask: Mask) -> io::Result<Self> {
+        let log =
+            File::options().create(true).append(true).open(path).or_else(|_| File::create("/dev/null"))?;
+        Self::spooled(path, memfd_create("log", MemfdFlags::CLOEXEC)?.into(), mask, log)
+    }
+
+    fn spooled(path: &Path, output: File, mask: Mask, log: File) -> io::Result<Self> {
         fcntl_setfl(&output, OFlags::APPEND)?;
         let spool =
             Arc::new(Mutex::new(Spool { file: output.try_clone()?, offset: 0, held: Vec::new(), mask, log }));

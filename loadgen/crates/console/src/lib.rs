@@ -1,15 +1,15 @@
 //! The output of the programs. The terminal may be gone or the disk full, and neither should end a run.
 
+pub mod reminders;
 pub mod signals;
 #[doc(hidden)]
 pub mod table;
 
 use std::{
-    collections::BTreeMap,
     fmt::Display,
     io::{self, Write as _},
     process::ExitCode,
-    sync::{Mutex, OnceLock, PoisonError},
+    sync::OnceLock,
 };
 
 #[doc(hidden)]
@@ -35,22 +35,11 @@ impl From<io::Error> for PrintError {
     }
 }
 
-/// What a process has to tell its user.
-#[derive(Debug)]
-pub enum Told {
-    /// A line of [`aside`].
-    Aside(String),
-    /// The arguments of [`remind`].
-    Reminder(String, Option<String>),
-}
-
-type Listener = Box<dyn Fn(Told) + Send + Sync>;
+type Listener = Box<dyn Fn(String) + Send + Sync>;
 
 static LISTENER: OnceLock<Listener> = OnceLock::new();
-/// The last lines of the program, by their subjects.
-static REMINDERS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
-/// Also passes each line of [`aside`] and [`remind`] to `listener`, for a process whose standard error nobody sees. Only the first call counts.
+/// Also passes each line of [`aside`] to `listener`, for a process whose standard error nobody sees. Only the first call counts.
 #[doc(hidden)]
 pub fn listen(listener: Listener) {
     LISTENER.get_or_init(|| listener);
@@ -58,25 +47,9 @@ pub fn listen(listener: Listener) {
 
 /// Writes a line to standard error. Errors while writing are ignored.
 pub fn aside(line: impl Display) {
-    LISTENER.get().inspect(|listener| listener(Told::Aside(line.to_string())));
+    LISTENER.get().inspect(|listener| listener(line.to_string()));
     // Written at once, so that lines of other threads do not get mixed up with it.
     stderr::write(format!("{line}\n").as_bytes());
-}
-
-/// Sets or removes the line on a subject that the program prints last, because the user has to act on it.
-pub fn remind(subject: String, line: Option<String>) {
-    LISTENER.get().inspect(|listener| listener(Told::Reminder(subject.clone(), line.clone())));
-    let mut reminders = REMINDERS.lock().unwrap_or_else(PoisonError::into_inner);
-    match line {
-        Some(line) => reminders.insert(subject, line),
-        None => reminders.remove(&subject),
-    };
-}
-
-/// Prints the lines of [`remind`].
-pub fn print_reminders() {
-    let reminders = std::mem::take(&mut *REMINDERS.lock().unwrap_or_else(PoisonError::into_inner));
-    reminders.into_values().for_each(|line| stderr::write(format!("{line}\n").as_bytes()));
 }
 
 /// Like [`aside`], but writes nothing with `--quiet`.

@@ -9,13 +9,14 @@ mod reply;
 mod tests;
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io::{self, Read as _, Seek as _},
-    os::unix::process::ExitStatusExt as _,
+    os::{fd::AsRawFd as _, unix::process::ExitStatusExt as _},
     process::{ExitStatus, Stdio},
     time::Duration,
 };
 
+use loadgen_console::reminders;
 use rustix::{
     fs::{MemfdFlags, memfd_create},
     process::{Pid, Signal, kill_process},
@@ -112,11 +113,17 @@ pub async fn run_with_input(
     input: Stdio,
     cancel: impl Future,
 ) -> Result<Option<Exited>, ChildError> {
-    let (stdout, stderr) = (buffer()?, buffer()?);
+    let (stdout, stderr, reminded) = (buffer()?, buffer()?, buffer()?);
+    command.env(
+        reminders::FOR_PARENT,
+        fs::canonicalize("/proc/self/fd")?.join(reminded.as_raw_fd().to_string()),
+    );
     command.stdin(input).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
 
     let mut child = command.kill_on_drop(true).spawn()?;
-    let Some(status) = wait(&mut child, cancel).await? else { return Ok(None) };
+    let status = wait(&mut child, cancel).await?;
+    reminders::adopt(&String::from_utf8_lossy(&contents(reminded)?));
+    let Some(status) = status else { return Ok(None) };
     Ok(Some(Exited { status, stdout: contents(stdout)?, stderr: contents(stderr)? }))
 }
 

@@ -114,6 +114,10 @@ fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::
         begun.filter(|run| !before.contains(run)).for_each(|run| drop(fs::remove_dir_all(run)));
     }
     let exited = ended?;
+    anyhow::ensure!(
+        !loadgen_console::reminders::are_pending(),
+        "a fault was not healed, so further runs would not be comparable"
+    );
     finished().into_iter().find(|run| !before.contains(run)).ok_or_else(|| exited.error().into())
 }
 

@@ -133,14 +133,15 @@ impl CommandOperator {
         }
 
         let path = self.logs.join(format!("{}-n{node}.txt", action.fault().unwrap_or("replace")));
-        fs::create_dir_all(&self.logs).map_err(at_path(&self.logs))?;
-        let log = Log::open(&path, Mask::of(&path)).map_err(at_path(&path))?;
-        let start = path.metadata().map_err(at_path(&path))?.len();
+        // A heal has to work even if the disk is full.
+        let _ = fs::create_dir_all(&self.logs);
+        let log = Log::lossy(&path, Mask::of(&path)).map_err(at_path(&path))?;
+        let start = path.metadata().map_or(0, |file| file.len());
         let streams = [Stdio::null(), Stdio::piped(), log.stdio().map_err(at_path(&path))?];
         let mut supervisor = launch.spawn(&self.program, streams).map_err(at_path(&self.program))?;
         let ended = timeout(*limit, exit_code(&mut supervisor)).await;
         log.flush();
-        let output = tail(&path, start).map_err(at_path(&path))?;
+        let output = tail(&path, start).unwrap_or_default();
 
         let record = |observation| self.effects.lock().push((*action, node, observation));
         if let Ok(Some(code)) = ended {

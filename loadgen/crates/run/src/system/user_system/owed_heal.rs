@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::{launch::Launch, mask::Mask};
-use loadgen_console::remind;
+use loadgen_console::reminders;
 
 /// Runs its arguments unless a line on standard input dismisses it. The pause lets an interrupted command end first.
 const STANDBY: &str =
@@ -56,16 +56,17 @@ impl OwedHeal {
             let _ = standby.wait();
         }
         match has_succeeded {
-            true => remind(self.subject, None),
+            true => reminders::set(&self.subject, ""),
             false => self.remind("its heal has failed"),
         }
     }
 
     fn remind(&self, why: &str) {
         let Self { subject, typed, .. } = self;
-        remind(
-            subject.clone(),
-            Some(format!("{subject} may still be in effect: {why}. To heal it, type: {typed}")),
+        let secret = if typed.contains(Mask::TEXT) { " this, with your secret for [redacted]" } else { "" };
+        reminders::set(
+            subject,
+            &format!("{subject} may still be in effect: {why}. To heal it, type{secret}: {typed}"),
         );
     }
 }
