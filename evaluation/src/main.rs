@@ -316,9 +316,6 @@ impl Command {
 
 /// Carries out a command, and returns its exit code.
 fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
-    if let Command::Report { run, .. } = &command {
-        loadgen_run::note_results(run);
-    }
     match command {
         Command::Run { run, capacity: true, json, junit } => capacity::main(*run, json, junit.as_deref()),
         Command::Run { run, capacity: false, json, junit } => {
@@ -345,6 +342,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         }
         Command::Overlay { runs, output, json } => overlay(&runs, output.as_deref(), json),
         Command::Report { run, json, junit } if experiment::is_experiment(&run) => {
+            loadgen_run::note_results(&run);
             experiment::report(&run, json, junit.as_deref())
         }
         Command::Report { run, json, junit } => report(&run, json, detail, junit.as_deref(), None, None),
@@ -386,7 +384,19 @@ fn report(
     about: Option<&Path>,
     data: Option<loadgen_run::HeldData>,
 ) -> anyhow::Result<ExitCode> {
-    let Made { run, assessment, html } = show("making the report", || evaluation_report::make_lean(run))?;
+    let made = show("making the report", || evaluation_report::make_lean(run)).map_err(anyhow::Error::from);
+    let made = made.map_err(|error| {
+        let is_full = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::StorageFull;
+        match error.chain().filter_map(|cause| cause.downcast_ref()).any(is_full) {
+            true => error.context(format!(
+                "once there is room, `evaluation report {}` makes the report",
+                run.display()
+            )),
+            false => error,
+        }
+    })?;
+    loadgen_run::note_results(run);
+    let Made { run, assessment, html } = made;
     if let Some(data) = data.filter(|_| assessment.judgement.verdict == Verdict::Fail) {
         data.keep();
     }

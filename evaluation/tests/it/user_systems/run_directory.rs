@@ -85,6 +85,10 @@ fn a_run_directory_is_private_to_the_user_of_sudo_and_git_ignores_it() {
     for path in ["..", ".", "history.bin", "figures/timeline.png"] {
         assert_eq!(run.join(path).metadata().unwrap().uid(), if own == 0 { 4711 } else { own }, "{path}");
     }
+    // A folder that is no run keeps its owners.
+    fs::write(run.with_file_name("database"), "").unwrap();
+    project.command(&["report", "runs"]).env("SUDO_UID", "4711").env("SUDO_GID", "4711").output().unwrap();
+    assert_eq!(run.with_file_name("database").metadata().unwrap().uid(), own);
 }
 
 /// A limit on the size of files cuts a write short, as a full disk does.

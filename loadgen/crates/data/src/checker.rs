@@ -47,8 +47,8 @@ pub struct Checker {
     writes: Writes,
     /// For each rule, the wrong rows that were there before the load, or have been reported.
     remembered: Vec<HashSet<String>>,
-    /// For each written rule, the wrong rows that were there before the load. They are violations; `None` if there were too many.
-    untouched: Vec<Option<HashSet<String>>>,
+    /// For each written rule, whether rows violated it before the load. Their texts may change, as an age does.
+    has_older_rows: Vec<bool>,
     /// The rules that have been reported as findings of their own, each with its group.
     reported: BTreeMap<usize, Vec<usize>>,
     /// For each acknowledged rule, the values before the load. Another run may have sent the same.
@@ -69,7 +69,7 @@ impl Checker {
     pub(crate) fn with(databases: Vec<Database>, rules: Vec<DataRule>, writes: Writes) -> Self {
         let (remembered, older) = (vec![HashSet::new(); rules.len()], vec![Copies::default(); rules.len()]);
         Self {
-            untouched: vec![Some(HashSet::new()); rules.len()],
+            has_older_rows: vec![false; rules.len()],
             databases,
             rules,
             writes,
@@ -111,11 +111,8 @@ impl Checker {
                 let reason = format!("more than {MAX_BEFORE} rows violate it before the load");
                 return Err(DataError::Rule { name: name.clone(), reason });
             }
-            let texts = HashSet::from_iter(rows.iter().map(|row| row.text.clone()));
-            match support {
-                Some(_) => self.remembered[index].extend(texts),
-                None => self.untouched[index] = (rows.len() <= MAX_BEFORE).then_some(texts),
-            }
+            self.has_older_rows[index] = support.is_none();
+            self.remembered[index].extend(rows.into_iter().filter(|_| support.is_some()).map(|row| row.text));
         }
         Ok(())
     }
@@ -180,10 +177,7 @@ impl Checker {
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
                 let mut new = sent.wrong(&header, &rows, &self.older[*index]);
                 new.retain(|row| !self.remembered[*index].contains(&row.text));
-                for row in &mut new {
-                    row.is_untouched =
-                        self.untouched[*index].as_ref().is_none_or(|rows| rows.contains(&row.text));
-                }
+                new.iter_mut().for_each(|row| row.may_be_older = self.has_older_rows[*index]);
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));
             }
         }

@@ -47,7 +47,7 @@ pub(crate) struct Wrong {
     /// Whether there is one too many. Waiting will hardly undo that.
     pub(crate) is_duplicate: bool,
     /// Whether it may have been like this before the load. It is the user's own data then, and is not quoted.
-    pub(crate) is_untouched: bool,
+    pub(crate) may_be_older: bool,
 }
 
 /// How often each value is stored, by its hash.
@@ -138,7 +138,7 @@ impl<'a> Sent<'a> {
                 write: success.or(Some(writes[0])),
                 harm,
                 is_duplicate,
-                is_untouched: false,
+                may_be_older: false,
             })
         });
         wrong.collect()
@@ -162,7 +162,7 @@ impl<'a> Sent<'a> {
             Some(secret) if is_secret(name, secret) => format!("{name} = #{:04x}", hash(secret) as u16),
             _ => format!("{name} = {}", shown(cell.as_deref())),
         });
-        Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate, is_untouched: false }
+        Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate, may_be_older: false }
     }
 }
 
@@ -232,7 +232,7 @@ pub(crate) fn describe(
                 let answer = status.map_or("no response".to_owned(), |status| status.to_string());
                 format!("{}, from {request} at {:.1} s, which got {answer}", row.text, at_s - began_s)
             }
-            None if row.is_untouched => "a row from before the load".to_owned(),
+            None if row.may_be_older => "a row that may be from before the load".to_owned(),
             None if row.harm == Harm::Leftover => format!("{}, from no successful request", row.text),
             None => row.text.clone(),
         };

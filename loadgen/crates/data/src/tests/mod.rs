@@ -92,21 +92,6 @@ async fn check(site: &Site, checker: &mut Checker) -> Vec<Violation> {
     found
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_row_that_was_wrong_before_the_load_is_reported_but_not_quoted() {
-    let site = Site::sqlite();
-    site.execute(SCHEMA).await;
-    let rule = "rule.paid = { description = 'none is paid', query = \"SELECT reference FROM orders WHERE status = 'paid'\" }";
-    let mut learned = Learned { tables: rule.parse().unwrap(), ..Learned::default() };
-    let database = toml::Table::from_iter([("db".to_owned(), site.database.to_table().into())]);
-    learned.tables.insert("database".to_owned(), database.into());
-    let mut checker = begin(&site, &learned).await;
-    site.execute(&order(100)[0]).await;
-    let detail = check(&site, &mut checker).await.remove(0).detail;
-    assert!(detail.contains("a row from before the load") && detail.contains("r'100"), "{detail}");
-    assert!(!detail.contains("without a charge"), "{detail}");
-}
-
 async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
     let learned = learn(&site).await;
     let mut described = Vec::from_iter(parse(&learned).1.into_iter().map(|rule| rule.description));
@@ -324,7 +309,15 @@ async fn a_written_rule_ignores_no_rows_and_a_broken_query_is_named() {
         Learned { tables: tables.into_iter().collect(), notes: Vec::new() }
     };
     let mut checker = begin(&site, &with("SELECT id FROM orders; \n")).await;
-    assert!(check(&site, &mut checker).await[0].detail.starts_with("mine, but found id = 1\n"));
+    // It is the user's own, so it is not quoted.
+    assert!(
+        check(&site, &mut checker).await[0]
+            .detail
+            .starts_with("mine, but found a row that may be from before the load\n")
+    );
+    let mut checker = begin(&site, &with("SELECT id FROM orders WHERE id > 1")).await;
+    site.execute(&order(100)[0]).await;
+    assert!(check(&site, &mut checker).await[0].detail.starts_with("mine, but found id = 100\n"));
     let (databases, rules) = parse(&with("SELECT idd FROM orders -- a typo"));
     let error =
         Checker::new(&databases, &rules, site.folder()).unwrap().begin(&site).await.unwrap_err().to_string();
