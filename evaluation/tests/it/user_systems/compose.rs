@@ -87,7 +87,7 @@ version = 1
 client.http.probe.request = "GET /"
 load = { generators = 2, stages = [{ for = "3s", rate = 20 }] }
 [node]
-prepare = ["cc", "-w", "-static", "-o", "image/leaky", "leaky.c"]
+prepare = ["sh", "-c", "cat app.env; cc -w -static -o image/leaky leaky.c"]
 compose = "compose.yaml"
 services = ["app"]
 ports = { client = 8080 }

@@ -46,14 +46,23 @@ pub struct Launch {
 }
 
 impl Launch {
+    /// The command of its supervisor, which is the executable `program`.
+    ///
+    /// # Errors
+    /// If a path is not UTF-8.
+    pub fn command(&self, program: &Path) -> io::Result<Command> {
+        let mut command = Command::new(program);
+        command.args(["server", "--config", "-"]).env(VARIABLE, serde_json::to_string(self)?);
+        Ok(command)
+    }
+
     /// Starts the commands with these standard streams. `program` is the executable that supervises them.
     ///
     /// # Errors
     /// If the supervisor cannot be started.
     pub fn spawn(&self, program: &Path, [stdin, stdout, stderr]: [Stdio; 3]) -> io::Result<Supervisor> {
         let launch = Self { parent: std::process::id(), is_attached: true, ..self.clone() };
-        let mut command = Command::new(program);
-        command.args(["server", "--config", "-"]).env(VARIABLE, serde_json::to_string(&launch)?);
+        let mut command = launch.command(program)?;
         // A Ctrl-C at the terminal is for the run.
         command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
         command.spawn().map(Supervisor)

@@ -71,11 +71,8 @@ pub(crate) struct SecretDiscovery {
 }
 
 impl SecretDiscovery {
-    /// Begins with the secrets of `.env`, which an error of Compose may quote.
     pub(crate) fn new(custom: &Custom, project: &ComposeOptions, run: &Path) -> Arc<Self> {
-        let this = Self { custom: custom.clone().into(), project: project.clone(), run: run.to_owned() };
-        this.resolved(&Value::Null);
-        this.into()
+        Self { custom: custom.clone().into(), project: project.clone(), run: run.to_owned() }.into()
     }
 
     /// The system, with the secrets that were found.

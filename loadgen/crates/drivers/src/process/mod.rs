@@ -9,7 +9,7 @@ mod supervised;
 
 use std::{
     ffi::OsString,
-    fmt, fs, io,
+    fmt,
     path::Path,
     sync::{Arc, atomic::AtomicBool},
 };
@@ -206,13 +206,8 @@ impl Processes {
             command.args(words).envs(&launch.env);
             return Ok(command);
         }
-        let config = node.folders.home.join("server.json");
         let launch = Launch { exits: Some(node.folders.record.join(loadgen_cluster::log::EXITS)), ..launch };
-        let text = serde_json::to_vec_pretty(&launch).map_err(io::Error::other);
-        text.and_then(|text| fs::write(&config, text)).map_err(at_path(&config))?;
-        let mut command = Command::new(&self.options.program);
-        command.args(["server", "--config"]).arg(config);
-        Ok(command)
+        launch.command(&self.options.program).map_err(DriverError::new)
     }
 
     /// Starts a node unless it is running, and waits until it is ready.

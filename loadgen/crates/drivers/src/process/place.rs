@@ -92,7 +92,7 @@ pub(super) struct Folders {
     pub(super) record: PathBuf,
     pub(super) log: Arc<Log>,
     /// The folder around its files during the run.
-    pub(super) home: PathBuf,
+    home: PathBuf,
     /// Where its files are.
     pub(super) dir: PathBuf,
     pub(super) data: PathBuf,

@@ -37,15 +37,29 @@ pub(super) fn find(command: &[String], names: &Names) -> Vec<Found> {
             let name = name.trim_matches(['-', ':']).to_owned();
             found.extend((!is_plain(value)).then(|| Found { word, name, value: value.to_owned() }));
         };
+        let header =
+            word.split_once(':').filter(|_| index > 0 && matches!(&*command[index - 1], "-H" | "--header"));
+        if let Some((name, value)) = header.filter(|(name, value)| names.holds(name, value.trim())) {
+            add(index, name, value.trim());
+            continue;
+        }
         // Such as the script of `sh -c`.
         let lines = Vec::from_iter(word.lines().map(split));
         let is_script = lines.iter().flatten().count() > 1;
         for line in lines.iter().filter(|_| is_script) {
-            if let [name, value] = &line[..]
+            if let [name, value] | [name, _, value] = &line[..]
+                && (line.len() == 2 || line[1] == "=")
                 && words(name).last().is_some_and(|last| is_among(DIRECTIVES, last))
                 && !is_path(value)
             {
                 add(index, name, value);
+            }
+            // As in SQL.
+            for pair in line.windows(2).filter(|pair| is_among("PASSWORD BY", &pair[0])) {
+                let is_password = pair[0].len() > 2 || word.to_uppercase().contains("IDENTIFIED");
+                if is_password && word.contains(&format!("{} '{}'", pair[0], pair[1])) {
+                    add(index, "password", &pair[1]);
+                }
             }
             find(line, names).iter().for_each(|one| add(index, &one.name, &one.value));
         }
@@ -64,10 +78,16 @@ pub(super) fn find(command: &[String], names: &Names) -> Vec<Found> {
         let (name, (at, value)) =
             word.split_once('=').map_or((&**word, next), |(name, value)| (name, (index, value)));
         let is_scheme = |word: &str| is_among("Bearer Basic token", word);
+        // As in `curl -su`.
+        let is_bundle = word.strip_prefix('-').is_some_and(|letters| {
+            letters.ends_with('u') && letters.len() < 6 && letters.chars().all(char::is_alphabetic)
+        });
         let follows_header = index > 0 && command[index - 1].ends_with(':');
         if let Some((at, password)) = short.and_then(|(_, option)| after(option)) {
             add(at, "password", password);
-        } else if let Some((at, user)) = if name == "--user" { Some((at, value)) } else { after("-u") } {
+        } else if let Some((at, user)) =
+            if name == "--user" || is_bundle { Some((at, value)) } else { after("-u") }
+        {
             add(at, "password", user.split_once(':').filter(|_| !user.contains("://")).unwrap_or_default().1);
         } else if word == "Bearer" || (follows_header && is_scheme(word)) {
             add(next.0, "token", next.1);

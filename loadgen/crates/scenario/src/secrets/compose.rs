@@ -45,6 +45,18 @@ impl Search {
         // A variable may be interpolated where nothing names it.
         let mut variables = BTreeMap::from_iter(read(&folder.join(".env")).lines().filter_map(assignment));
         variables.iter().chain(&project.env).for_each(|(name, value)| self.variable(name, value));
+        // Before Compose has resolved the project, its `env_file` entries are only words in its files.
+        for file in project.files.iter().filter(|_| config.is_null()) {
+            for word in read(file)
+                .split(|c: char| c.is_whitespace() || "[]{},\"'".contains(c))
+                .filter(|word| word.contains("env"))
+            {
+                read(&folder.join(word))
+                    .lines()
+                    .filter_map(assignment)
+                    .for_each(|(name, value)| self.variable(&name, &value));
+            }
+        }
         let whole = config.to_string();
         for (name, value) in std::env::vars_os() {
             let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };

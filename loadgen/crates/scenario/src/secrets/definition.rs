@@ -10,15 +10,20 @@ const AMBIGUOUS: &str = "appid key keys pepper salt session sid";
 /// A key of one of these kinds opens nothing.
 const PLAIN_KEYS: &str = "cache foreign group hash idempotency item object partition primary pub public queue range routing \
                           row shard sort stream";
+/// A field with a key of one of these kinds is a secret, unlike `product_key`.
+const SECRET_KEYS: &str = "admin app client encryption master secret signing user";
 /// A name that ends with one of these words is that of a setting, such as `token_url` or `AUTH_LOG_LEVEL`.
-const SETTINGS: &str = "addr address algorithm aud audience count dir domain enabled encryption endpoint file host issuer \
-                        length level limit mechanism method mode name path plugin port prefix provider rate realm samesite \
-                        scheme scope scopes size strategy timeout ttl type uri url user username";
-/// So is a name that begins with one of these, such as `max_tokens` or `--no-auth`.
-const SWITCHES: &str = "allow disable enable max min no num skip use without";
+const SETTINGS: &str = "addr address age algorithm aud audience backend count dir domain enabled encryption endpoint \
+                        expires expiry file host in issuer length level lifetime limit mechanism method mode name path \
+                        plugin port prefix provider rate realm samesite scheme scope scopes secure size strategy timeout \
+                        ttl type uri url user username";
+/// So is a name that begins with one of these, such as `max_tokens`.
+const QUANTITIES: &str = "max min num";
+/// So is an option that begins with one of these, such as `--no-auth` or etcd's `--initial-cluster-token`.
+const SWITCHES: &str = "allow disable enable initial no skip use without";
 /// With one of these words in its name, a long random value identifies something public.
 const IDENTIFIERS: &str =
-    "action build checksum commit digest hash image match md ref release rev revision sha tag version";
+    "action build checksum commit digest hash id image match md ref release rev revision sha tag version";
 /// Settings and stock passwords. Hiding these would garble logs, and protect nothing.
 const COMMON: &str = "true false yes no on off none null enabled disabled required optional default local localhost basic \
                       trust admin root guest user test example pass password secret changeme postgres mysql redis";
@@ -45,6 +50,13 @@ pub(super) fn words(name: &str) -> Vec<String> {
     spaced.split_whitespace().map(str::to_owned).collect()
 }
 
+fn is_setting(name: &str, words: &[String]) -> bool {
+    let begins_with = |list| words.first().is_some_and(|first| is_among(list, first));
+    words.last().is_some_and(|last| is_among(SETTINGS, last))
+        || begins_with(QUANTITIES)
+        || (name.starts_with('-') && begins_with(SWITCHES))
+}
+
 /// Whether a variable, header, option or field of this name holds a secret, whatever its value.
 pub fn is_secret_name(name: &str) -> bool {
     let words = words(name);
@@ -52,10 +64,8 @@ pub fn is_secret_name(name: &str) -> bool {
         let singular = start.strip_suffix('s').unwrap_or(start);
         ENDINGS.split(' ').any(|ending| singular.ends_with(ending) || start.ends_with(ending))
     };
-    let is_setting = words.last().is_some_and(|last| is_among(SETTINGS, last))
-        || words.first().is_some_and(|first| is_among(SWITCHES, first));
     name.starts_with("VEIL_SECRET_")
-        || (!is_setting
+        || (!is_setting(name, &words)
             && (words.iter().any(|word| is_among(WORDS, word))
                 || (1..=words.len()).any(|end| has_ending(&words[..end].concat()))))
 }
@@ -64,18 +74,24 @@ pub fn is_secret_name(name: &str) -> bool {
 pub(super) fn is_ambiguous_name(name: &str) -> bool {
     match &words(name)[..] {
         [.., kind, _] if is_among(PLAIN_KEYS, kind) => false,
-        [first, .., _] if is_among(SWITCHES, first) => false,
-        words => words.last().is_some_and(|last| is_among(AMBIGUOUS, last)),
+        words => !is_setting(name, words) && words.last().is_some_and(|last| is_among(AMBIGUOUS, last)),
     }
 }
 
 /// Whether a value under this name is a secret.
 pub fn is_secret(name: &str, value: &str) -> bool {
-    let is_key = || match words(name).len() {
+    let is_key = || match &words(name)[..] {
         _ if is_plain(value) || is_path(value) || value.contains(char::is_whitespace) => false,
         // As in `?key=`, which also names the keys of a store.
-        1 => value.len() >= MIN_TOKEN || (value.len() >= 8 && is_mixed(value)),
-        _ => value.len() >= 6 || !name.contains(char::is_lowercase),
+        [_] => value.len() >= MIN_TOKEN || (value.len() >= 8 && is_mixed(value)),
+        // An environment variable.
+        _ if !name.contains(char::is_lowercase) => true,
+        [.., kind, last]
+            if last.starts_with("key") && !name.contains('-') && !is_among(SECRET_KEYS, kind) =>
+        {
+            tokens("", value).next().is_some()
+        }
+        _ => value.len() >= 6,
     };
     is_secret_name(name)
         || has_secret_form(value)
@@ -143,6 +159,10 @@ mod tests {
             ("--signing-key", "abcdefgh", true),
             ("Idempotency-Key", "MadeUp77key", false),
             ("--no-auth", "serve", false),
+            ("NO_REPLY_PASSWORD", "x", true),
+            ("JWT_EXPIRES_IN", "15m", false),
+            ("--initial-cluster-token", "test-cluster", false),
+            ("product_key", "shirt-2024-blue", false),
             ("requirepass", "x", true),
             ("next", "eyJhbGciOiJub25lIn0.e30.abc", true),
             ("card[number]", "4242 4242 4242 4242", true),

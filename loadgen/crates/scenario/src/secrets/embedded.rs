@@ -69,7 +69,7 @@ fn last_name(text: &str) -> &str {
     let is_nested = ["]", "%5D", "%5d"].iter().any(|end| text.ends_with(end));
     let signs = if is_nested { "_-[]%" } else { "_-" };
     let before = text.trim_end_matches(|c: char| c.is_alphanumeric() || signs.contains(c));
-    text[before.len()..].trim_start_matches('-')
+    &text[before.len()..]
 }
 
 /// `name=value`, `"name": value` and `://user:password@`.

@@ -37,8 +37,9 @@ struct Names {
 
 impl Names {
     fn contains(&self, name: &str) -> bool {
-        let name = form_decoded(name.trim_start_matches('-'));
-        let mut parts = name.split(['[', ']', '.']).chain([name.as_str()]);
+        let name = form_decoded(name);
+        let bare = name.trim_start_matches('-');
+        let mut parts = bare.split(['[', ']', '.']).chain([bare]);
         is_secret_name(&name)
             || parts.any(|part| self.marked.iter().any(|marked| marked.eq_ignore_ascii_case(part)))
     }
@@ -110,8 +111,15 @@ impl Secrets {
     pub fn with_inherited(mut self) -> Self {
         for (name, value) in std::env::vars_os() {
             let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
-            if value.len() >= MIN_INHERITED && !Path::new(value).exists() && self.names.holds(name, value) {
-                self.add(value);
+            let embedded =
+                embedded::find(value, false, &self.names).into_iter().map(|(_, range)| &value[range]);
+            for secret in embedded.chain(self.names.holds(name, value).then_some(value)) {
+                if secret.len() >= MIN_INHERITED
+                    && !definition::is_plain(secret)
+                    && !Path::new(secret).exists()
+                {
+                    self.add(secret);
+                }
             }
         }
         self
@@ -130,9 +138,10 @@ impl Secrets {
     /// Whether the value of a scenario's key is a secret, or has one, as `--set` or `[matrix]` gives it.
     pub fn is_in_setting(&self, key: &str, value: &str) -> bool {
         let name = key.rsplit('.').next().unwrap_or(key);
+        let has_no_ids = key.contains(".env.") || key.contains(".headers.") || value.contains("://");
         let words = command::split(&value.replace(['[', ']', ','], " "));
         self.names.holds(name, value)
-            || tokens(name, value).next().is_some()
+            || (has_no_ids && tokens(name, value).next().is_some())
             || !embedded::find(value, false, &self.names).is_empty()
             || !command::find(&words, &self.names).is_empty()
     }

@@ -32,7 +32,7 @@ struct Redactor {
 impl Redactor {
     /// Returns the expression that stands for the secret.
     fn take(&mut self, name: &str, secret: String) -> String {
-        let name = form_decoded(name)
+        let name = form_decoded(name.trim_start_matches('-'))
             .replace(']', "")
             .to_ascii_uppercase()
             .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
@@ -140,7 +140,7 @@ impl Redactor {
     /// Whether the value of a variable shows that it is a secret, or has one.
     fn is_secret_variable(&self, name: &str, value: &str) -> bool {
         is_secret(name, value)
-            || tokens(name, value).next().is_some()
+            || (value.contains("://") && tokens(name, value).next().is_some())
             || (mentions(&self.doubtful, name) && is_secret("key", value))
             || !embedded::find(value, false, &self.names).is_empty()
     }
@@ -239,7 +239,8 @@ impl Tables<'_> {
             if mentions(&text, name)
                 && (redactor.names.contains(name)
                     || mentions(&redactor.sensitive, name)
-                    || redactor.is_secret_variable(name, value))
+                    || redactor.is_secret_variable(name, value)
+                    || tokens(name, value).next().is_some())
             {
                 add(value);
             }
@@ -268,10 +269,14 @@ mod tests {
             [node]
             command = ["db", "--requirepass", "hush02", "--encryption-key=hush03"]
             env = { STRIPE_KEY = "hush04", HOOK = "https://chat.invalid/hush05abcdefghijklmnop", OPTS = "-v --password hush06" }
-            files."db.conf" = "port 1\nmasterauth hush07"
+            files."db.conf" = "port 1\nmasterauth hush07\npassword = hush14"
             faults.a = { inject = ["mysql", "-uroot", "-phush08"], heal = ["curl", "-u", "admin:hush09", "http://a/"] }
             [check.a]
             command = ["sh", "-c", "redis-cli -h {{ nodes[0].host }} -a hush10 ping; curl -H 'Authorization: Basic hush11'"]
+            [check.b]
+            command = ["curl", "-su", "a:hush15", "-H", "X-Api-Key:hush16", "-H", "Cookie: a=hush17; b=hush17"]
+            [check.c]
+            command = ["psql", "-c", "ALTER USER a PASSWORD 'hush18'"]
             [client.http.a]
             request = "GET /?key=hush12key&key={{ vars.maps }}"
             headers.X-Session = "hush13"
@@ -281,7 +286,7 @@ mod tests {
         assert!(!copy.contains("hush"), "{copy}");
         Scenario::parse(&copy, "copy").unwrap();
         let variables = scenario.secret_variables();
-        assert_eq!(variables.len(), 13, "{variables:?}");
+        assert_eq!(variables.len(), 18, "{variables:?}");
         assert!(variables.values().all(|secret| scenario.cluster.secrets().redact(secret) == "[redacted]"));
     }
 
@@ -290,7 +295,8 @@ mod tests {
         let scenario = parse(
             r#"
             node.command = ["mongod", "--no-auth", "serve", "--password=postgres", "--key", "tls/node1.key"]
-            node.env = { POSTGRES_PASSWORD = "postgres", GIT_COMMIT = "0123456789abcdef0123456789abcdef" }
+            node.env = { POSTGRES_PASSWORD = "postgres", CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qk", GIT_COMMIT = "0123456789abcdef0123456789abcdef" }
+            vars.product = "507f1f77bcf86cd799439011"
             client.flows.a.steps = ["token", "get"]
             client.http = { token.request = "GET /token", get.request = "GET /?key={{ key }}&sort_key=created_at" }
             "#,

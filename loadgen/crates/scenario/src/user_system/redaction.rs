@@ -28,10 +28,17 @@ impl Custom {
         self.tables().secrets()
     }
 
-    /// What must not be in the output of its programs.
+    /// What must not be in the output of its programs, also before Compose has resolved its project.
     #[doc(hidden)]
     pub fn mask(&self) -> Mask {
-        self.secrets().with_inherited().into_mask()
+        let mut secrets = self.secrets().with_inherited();
+        if let Ok(Some(project)) = self.compose() {
+            self.secrets()
+                .of_project(&project, &serde_json::Value::Null)
+                .iter()
+                .for_each(|secret| secrets.add(secret));
+        }
+        secrets.into_mask()
     }
 
     /// Whether the data of its nodes may have secrets, or come from the user's volumes.
@@ -40,7 +47,7 @@ impl Custom {
         self.node.source.project().is_some() || !self.secrets().is_empty()
     }
 
-    /// Adds the secrets of its Compose project to its [own](Self::secrets). `config` is the resolved configuration, or null.
+    /// Adds the secrets of its Compose project to its [own](Self::secrets). `config` is the resolved configuration.
     #[doc(hidden)]
     pub fn discover_secrets(&mut self, project: &ComposeOptions, config: &serde_json::Value) {
         let found = self.secrets().of_project(project, config);
