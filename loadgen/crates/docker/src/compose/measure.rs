@@ -7,14 +7,17 @@ use std::{
     process::ExitCode,
 };
 
-/// Reads a list of paths as a line of JSON, and answers with the free bytes of the store and the size of each path.
+/// Reads two lists of paths as a line of JSON. Answers with the free bytes of the store, the size of each path in the first
+/// list, and whether each in the second has a socket.
 pub fn main() -> ExitCode {
     let serve = || {
         let line = io::stdin().lines().next().ok_or(io::ErrorKind::UnexpectedEof)??;
-        let paths: Vec<PathBuf> = serde_json::from_str(&line)?;
+        let (copied, searched): (Vec<PathBuf>, Vec<PathBuf>) = serde_json::from_str(&line)?;
         let free =
             rustix::fs::statvfs(super::store::MOUNT).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-        let answer = free.map(|free| (free, Vec::from_iter(paths.iter().map(|path| size(path)))));
+        let sizes = Vec::from_iter(copied.iter().map(|path| size(path)));
+        let sockets = Vec::from_iter(searched.iter().map(|path| super::store::has_socket(path)));
+        let answer = free.map(|free| (free, sizes, sockets));
         writeln!(io::stdout(), "{}", serde_json::to_string(&answer.map_err(|error| error.to_string()))?)
     };
     serve().map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)

@@ -126,7 +126,7 @@ impl Project {
                 loadgen_console::aside(format_args!("warning: {warning}"));
             }
             guard.is_starting = true;
-            store.fill(&plan.seeds, &driver.program, options.timeout).await?;
+            store.fill(&plan, &driver.program, options.timeout).await?;
             build::all(&cli, &plan, &scratch).await?;
             if let Some(root) = &driver.assertions {
                 native::replace(engine, &cli, &mut plan, &labels, root).await?;

@@ -17,7 +17,7 @@ use bollard::{
 use futures_util::TryStreamExt as _;
 use loadgen_cluster::{DriverError, error::at_path};
 
-use super::plan::{Data, Seed};
+use super::plan::{Data, Plan, PlanError, Seed};
 use crate::{
     definition::{HOLDER_MEMORY, confined, create_container},
     engine::Engine,
@@ -60,14 +60,15 @@ impl<'a> Store<'a> {
     /// Stores each seed under its index, unless they do not fit. `program` is this executable.
     pub(super) async fn fill(
         &self,
-        seeds: &[Seed],
+        plan: &Plan,
         program: &Path,
         timeout: Duration,
     ) -> Result<(), DriverError> {
-        if seeds.is_empty() {
+        let seeds = &plan.seeds;
+        if seeds.is_empty() && plan.read_volumes.is_empty() {
             return Ok(());
         }
-        let container = self.measure(seeds, program, timeout).await?;
+        let container = self.measure(plan, program, timeout).await?;
         let docker = self.engine.docker.clone().with_timeout(timeout);
         let into = UploadToContainerOptionsBuilder::default().path(MOUNT).build();
         for (index, seed) in seeds.iter().enumerate() {
@@ -104,20 +105,24 @@ impl<'a> Store<'a> {
         Ok(())
     }
 
-    /// Checks that the seeds fit. Returns the containers through which the engine copies them.
-    async fn measure(&self, seeds: &[Seed], program: &Path, timeout: Duration) -> Result<Ends, DriverError> {
+    /// Checks that the seeds fit, and that the volumes which are only read have no socket. Returns the containers through which the engine copies them.
+    async fn measure(
+        &self,
+        Plan { seeds, read_volumes, .. }: &Plan,
+        program: &Path,
+        timeout: Duration,
+    ) -> Result<Ends, DriverError> {
         let paths = Vec::from_iter((0..seeds.len()).map(|index| format!("/{index}")));
         let mut mounts = vec![volume(&self.name, MOUNT)];
         for (seed, at) in seeds.iter().zip(&paths).filter(|(seed, _)| has_content(seed)) {
             mounts.push(match &seed.from {
-                Data::Volume(name) => {
-                    // Mounting would create it.
-                    let found = self.engine.docker.inspect_volume(name).await;
-                    found.map_err(failed(format!("copy the external volume {name}")))?;
-                    Mount { read_only: Some(true), ..volume(name, at) }
-                }
+                Data::Volume(name) => self.external(name, at).await?,
                 Data::Path(path) => bind(path, at, Access::Read)?,
             });
+        }
+        let searched = Vec::from_iter((0..read_volumes.len()).map(|index| format!("/read-{index}")));
+        for (name, at) in read_volumes.keys().zip(&searched) {
+            mounts.push(self.external(name, at).await?);
         }
         let image = image::ensure(self.engine, program).await?.id;
         let settings = HostConfig {
@@ -129,12 +134,22 @@ impl<'a> Store<'a> {
         let reader = container_name(self.run, "measure");
         let mut helper =
             Helper::container(self.engine, &image, self.run, ("measure", &reader), settings).await?;
-        let measured = tokio::time::timeout(timeout, helper.ask::<(u64, Vec<u64>)>(paths)).await;
-        let (free, sizes) = measured.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
+        let measured =
+            tokio::time::timeout(timeout, helper.ask::<(u64, Vec<u64>, Vec<bool>)>((paths, searched))).await;
+        let (free, sizes, sockets) = measured.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
             DriverError::new(format!(
                 "cannot measure the project's data within node.compose_timeout: {error}"
             ))
         })?;
+        if let Some(((name, service), _)) =
+            read_volumes.iter().zip(sockets).find(|(_, has_socket)| *has_socket)
+        {
+            let openings = format!("{service} has the external volume {name}, with a socket");
+            return Err(DriverError::new(PlanError::Unconfined {
+                openings,
+                services: vec![service.clone()],
+            }));
+        }
         if let Some(notice) = check_room(seeds, &sizes, free).map_err(DriverError::new)? {
             loadgen_console::aside(notice);
         }
@@ -151,6 +166,17 @@ impl<'a> Store<'a> {
         };
         create_container(self.engine, &writer, body).await?;
         Ok(Ends { reader, writer })
+    }
+
+    /// A read-only mount of an external volume.
+    async fn external(&self, name: &str, at: &str) -> Result<Mount, DriverError> {
+        // Mounting would create it.
+        self.engine
+            .docker
+            .inspect_volume(name)
+            .await
+            .map_err(failed(format!("find the external volume {name}")))?;
+        Ok(Mount { read_only: Some(true), ..volume(name, at) })
     }
 }
 

@@ -1,10 +1,11 @@
 //! Finds the settings with which a service could leave its private networks and its copies of data.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
+use loadgen_cluster::compose::External;
 use serde_json::{Value, json};
 
-use super::{Inputs, NAMESPACES, PlanError, Table, mounts};
+use super::{Inputs, NAMESPACES, PlanError, Table, external_name, mounts};
 use crate::compose::config::{entries, items, text};
 
 /// With each of these, a container can leave its namespaces, or change the machine.
@@ -40,6 +41,19 @@ pub(super) fn check(services: &Table, volumes: &Value, inputs: &Inputs) -> Resul
         true => Ok(()),
         false => Err(PlanError::Unconfined { openings: found.join("; "), services: allowed }),
     }
+}
+
+/// The external volumes that were not copied, although the scenario does not share them. Only the engine can look into them.
+pub(super) fn read_volumes(services: &Table, volumes: &Value, inputs: &Inputs) -> BTreeMap<String, String> {
+    let mut found = BTreeMap::new();
+    for (name, service) in services
+        .iter()
+        .filter(|(name, _)| inputs.external != External::Shared && !inputs.unconfined.contains(name))
+    {
+        let keys = items(&service["volumes"]).iter().filter_map(mounts::source).map(|(key, _)| key);
+        found.extend(keys.filter_map(|key| Some((external_name(key, &volumes[key])?, name.clone()))));
+    }
+    found
 }
 
 /// Keeps the engine from sending anything out for a service: its log, or the names that it looks up.

@@ -113,6 +113,8 @@ pub(super) struct Plan {
     pub(super) gateways: Vec<IpAddr>,
     /// The names of the networks from which this machine must not be reached.
     pub(super) closed_networks: Vec<String>,
+    /// The external volumes that confined services mount read-only, each with such a service. They must have no socket.
+    pub(super) read_volumes: BTreeMap<String, String>,
     /// What the store has to hold, each under its index.
     pub(super) seeds: Vec<Seed>,
     /// The private tag for each image that the project builds, by its canonical name.
@@ -163,6 +165,7 @@ impl Plan {
         mounts::isolate(&mut plan, &mut services, inputs);
         services::redirect_references(&mut services);
         confinement::check(&services, &plan.config["volumes"], inputs)?;
+        plan.read_volumes = confinement::read_volumes(&services, &plan.config["volumes"], inputs);
         plan.others = services::isolate(&mut services, inputs);
         networks::isolate(&mut plan, &mut services, inputs)?;
         if inputs.egress.closed_by().is_some() {

@@ -249,6 +249,14 @@ fn whatever_opens_the_copy_is_refused_unless_its_service_is_allowed() {
 }
 
 #[test]
+fn a_read_only_external_volume_is_not_copied_but_searched_for_sockets() {
+    let yaml = "services: {app: {volumes: ['a:/a:ro', 'b:/b']}}\nvolumes: {a: {external: true}, b: {external: true}}";
+    let plan = plan_with(yaml, &["app"], External::Copy).unwrap();
+    assert_eq!(plan.read_volumes, [("a".to_owned(), "app".to_owned())].into());
+    assert_eq!(plan.seeds, [Seed::new(Data::Volume("b".to_owned()), false)]);
+}
+
+#[test]
 fn labels_for_a_proxy_stay_only_if_the_load_goes_through_it() {
     let yaml = "
 services:
