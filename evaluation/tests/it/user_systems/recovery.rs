@@ -52,7 +52,7 @@ fn a_restart_does_not_hide_a_crash() {
     // n2 exits once, when the load has begun.
     let node = r#"node.command=["sh", "-c", """
         if [ {{ id }} = 2 ] && mkdir once; then
-            until [ -e ../../../run.unfinished.json ]; do sleep 0.1; done
+            until [ -e ../../../*/run.unfinished.json ]; do sleep 0.1; done
             exit 7
         fi
         exec sleep 600"""]"#;
