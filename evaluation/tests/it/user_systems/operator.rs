@@ -78,7 +78,8 @@ fn the_last_line_gives_the_command_of_a_heal_that_has_failed() {
     let (code, printed) = project.output(&["run", "scenario.toml", "--fault=drain:n1@1s+100ms", heal]);
     let command = printed.lines().last().unwrap().split_once("its heal has failed. To heal it, type: ");
     assert!(code == 3 && command.is_some(), "{printed}");
-    let regress = ["regress", "scenario.toml", "--base=vars.defect=a", "--head=vars.defect=b", "--allow-same", heal];
+    let regress =
+        ["regress", "scenario.toml", "--base=vars.defect=a", "--head=vars.defect=b", "--allow-same", heal];
     let fault = r#"--set=fault=[{ at = "1s", do = "drain", target = "n1", heal = "100ms" }]"#;
     let (code, compared) = project.output(&[&regress[..], &[fault]].concat());
     assert!(code == 2 && compared.lines().last() == printed.lines().last(), "{compared}");

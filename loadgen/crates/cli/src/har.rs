@@ -15,7 +15,7 @@ use veil_env::files;
 pub(super) const NAME: &str = "har";
 
 pub(super) fn read(file: &Path) -> std::io::Result<Vec<u8>> {
-    files::text::take(File::open(file)?, MAX_FILE)
+    files::text::read(file, MAX_FILE)
 }
 
 /// Writes a new scenario, or adds to the one that is named.

@@ -368,7 +368,7 @@ fn absolute(file: &str) -> Result<String, ScenarioError> {
 fn read(file: &str) -> Result<String, ScenarioError> {
     let bytes = match file {
         "-" => files::text::take(io::stdin().lock(), MAX_INLINE),
-        _ => File::open(file).and_then(|file| files::text::take(file, MAX_INLINE)),
+        _ => files::text::read(file.as_ref(), MAX_INLINE),
     };
     let text = bytes.and_then(|bytes| {
         String::from_utf8(bytes)

@@ -27,11 +27,9 @@ const SECRET_LIMIT: u64 = 64 << 10;
 /// reading them.
 pub(crate) fn read_file(path: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
     if path.as_os_str() == STANDARD {
-        return read_to_end(io::stdin().lock(), limit, "standard input");
+        return veil_env::files::text::take(io::stdin().lock(), limit).context("standard input");
     }
-    let name = shown(path);
-    let file = File::open(path).with_context(|| name.clone())?;
-    read_to_end(file, limit, &name)
+    veil_env::files::text::read(path, limit).with_context(|| shown(path))
 }
 
 /// Reads a sealed file. Waits for up to `timeout` while its permissions are being updated.
@@ -41,10 +39,6 @@ pub(crate) fn read_sealed(path: &Path, timeout: Duration) -> anyhow::Result<Vec<
         return read_file(path, SEALED_LIMIT);
     }
     Reading::open(path, timeout).and_then(|copy| copy.bytes()).with_context(|| shown(path))
-}
-
-fn read_to_end(from: impl Read, limit: u64, name: &str) -> anyhow::Result<Vec<u8>> {
-    veil_env::files::text::take(from, limit).map_err(|error| anyhow::anyhow!("{name}: {error}"))
 }
 
 /// Reads the first line of a file with a password or passphrase.

@@ -19,7 +19,6 @@ mod transport;
 
 use std::{
     collections::{BTreeMap, HashMap},
-    fs::File,
     path::Path,
     sync::{
         Arc,
@@ -409,10 +408,5 @@ fn in_template(name: &str, error: &Error) -> String {
 
 fn read(key: &'static str, folder: &Path, file: &Path) -> Result<Vec<u8>, ClientError> {
     let path = files::resolve(folder, file).map_err(|error| ClientError::file(key, file, error))?;
-    let bytes = match path.metadata() {
-        // This allocates no more than its size.
-        Ok(about) if about.is_file() && about.len() <= MAX_FILE => std::fs::read(&path),
-        _ => File::open(&path).and_then(|file| files::text::take(file, MAX_FILE)),
-    };
-    bytes.map_err(|error| ClientError::file(key, &path, error))
+    files::text::read(&path, MAX_FILE).map_err(|error| ClientError::file(key, &path, error))
 }

@@ -12,29 +12,40 @@ use veil_types::text;
 
 /// Reads a text that is ASCII except for comments, such as a key or a list of addresses.
 pub fn read_ascii(path: &Path, limit: u64) -> io::Result<String> {
-    Ok(text::decode_lossy(&take(File::open(path)?, limit)?))
+    Ok(text::decode_lossy(&read(path, limit)?))
 }
 
 /// Reads the text of a TOML file.
 pub fn read_toml(path: &Path, limit: u64) -> io::Result<String> {
-    Ok(text::decode_toml(&take(File::open(path)?, limit)?)?)
+    Ok(text::decode_toml(&read(path, limit)?)?)
 }
 
 /// Reads certificates or a key.
 pub fn read_pem(path: &Path, limit: u64) -> io::Result<String> {
-    Ok(text::decode_pem(&take(File::open(path)?, limit)?))
+    Ok(text::decode_pem(&read(path, limit)?))
+}
+
+/// Reads the bytes of a file. A regular file that is too large is not read at all.
+pub fn read(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+    let file = File::open(path)?;
+    match file.metadata()?.len() {
+        size if size > limit => Err(too_large(limit)),
+        size => take_into(Vec::with_capacity(size as usize), file, limit),
+    }
 }
 
 /// Reads bytes to their end.
 pub fn take(from: impl Read, limit: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
+    take_into(Vec::new(), from, limit)
+}
+
+fn take_into(mut bytes: Vec<u8>, from: impl Read, limit: u64) -> io::Result<Vec<u8>> {
     from.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
-    match bytes.len() as u64 > limit {
-        true => {
-            Err(io::Error::new(ErrorKind::FileTooLarge, format!("larger than the limit of {limit} bytes")))
-        }
-        false => Ok(bytes),
-    }
+    if bytes.len() as u64 > limit { Err(too_large(limit)) } else { Ok(bytes) }
+}
+
+fn too_large(limit: u64) -> io::Error {
+    io::Error::new(ErrorKind::FileTooLarge, format!("larger than the limit of {limit} bytes"))
 }
 
 /// Adds a line to a file, which is created with this mode if necessary, and writes it to disk.
@@ -49,6 +60,14 @@ pub fn append_line(path: &Path, line: &str, mode: u32, limit: u64) -> io::Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_beyond_the_limit_is_refused_unread() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        // No machine could read that into its memory.
+        file.as_file().set_len(8 << 40).unwrap();
+        assert_eq!(read(file.path(), 4 << 40).unwrap_err().kind(), ErrorKind::FileTooLarge);
+    }
 
     #[test]
     fn a_line_is_not_joined_to_the_last_one_and_a_long_file_is_not_cut_off() {
