@@ -1,7 +1,6 @@
 //! Learns rules for data: one run without faults proposes them, and another on a fresh copy confirms them.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -18,6 +17,7 @@ use loadgen_scenario::{
     Arrival, Custom, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, client::Driving,
 };
 use toml::{Table, Value};
+use veil_env::files::{Existing, write_whole};
 
 use crate::{
     error::{HuntError, Result, at},
@@ -118,7 +118,8 @@ impl Rules {
     }
 
     pub(crate) fn write(&self, file: &Path) -> Result<()> {
-        fs::write(file, format!("{HEADER}\n{}", self.tables)).map_err(at(file))
+        write_whole(file, format!("{HEADER}\n{}", self.tables).as_bytes(), Existing::Replaced)
+            .map_err(at(file))
     }
 
     /// A scenario with those of the rules whose names are not taken.

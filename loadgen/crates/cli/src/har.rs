@@ -1,15 +1,11 @@
 //! `init har`, and the recording that `try` compares with. Neither sends anything.
 
-use std::{
-    fs::{self, File},
-    io::Write as _,
-    path::Path,
-};
+use std::{fs, path::Path};
 
 use anyhow::{Context as _, ensure};
 use loadgen_console as console;
 use loadgen_har::{Conversion, MAX_FILE, convert};
-use veil_env::files;
+use veil_env::files::{self, Existing, write_whole};
 
 /// What `init` calls it.
 pub(super) const NAME: &str = "har";
@@ -43,15 +39,14 @@ pub(super) fn write(file: &Path, origin: Option<&str>, scenario: Option<&Path>) 
         // Its path has the hash of its content, so one that exists is the same, or the user has edited it.
         let body = path.with_file_name("").join(name);
         if body.symlink_metadata().is_err() {
-            let written =
-                fs::create_dir_all(body.with_file_name("")).and_then(|()| fs::write(&body, content));
+            let written = fs::create_dir_all(body.with_file_name(""))
+                .and_then(|()| write_whole(&body, &content, Existing::Kept));
             written.with_context(|| body.display().to_string())?;
         }
         console::print(&format!("{}\n", veil_types::shown(&body)))?;
     }
-    let opened = File::options().append(true).create_new(!exists).open(path);
-    opened
-        .and_then(|mut file| file.write_all(text.as_bytes()))
+    let whole = existing.unwrap_or_default() + &text;
+    write_whole(path, whole.as_bytes(), if exists { Existing::Replaced } else { Existing::Kept })
         .with_context(|| path.display().to_string())?;
     console::print(&format!("{}\n", path.display()))?;
     notes.iter().for_each(|note| console::aside(note.replace(veil_types::is_unprintable, " ")));

@@ -1,6 +1,6 @@
 //! `--url` and curl's options, as changes of a scenario.
 
-use std::{collections::BTreeMap, ffi::OsStr, fs::File, io, path::Path};
+use std::{collections::BTreeMap, ffi::OsStr, io, path::Path};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::{

@@ -19,8 +19,6 @@ mod values;
 mod workflow;
 
 use std::{
-    fs::File,
-    io::Write as _,
     path::{Path, PathBuf},
     process::ExitCode,
     sync::LazyLock,
@@ -31,7 +29,7 @@ use veil_types::StoredFormat;
 use anyhow::Context;
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use tokio::sync::watch;
-use veil_env::network::address::AddressList;
+use veil_env::{files, network::address::AddressList};
 
 pub use self::scenario::StageOptions;
 pub use self::trust::TrustArgs;
@@ -388,8 +386,7 @@ fn init(file: &Path) -> ExitCode {
 
 /// Writes a new file. Fails if it exists.
 fn create(file: &Path, text: &str) -> anyhow::Result<()> {
-    let mut file = File::options().write(true).create_new(true).open(file)?;
-    Ok(file.write_all(text.as_bytes())?)
+    Ok(files::write_whole(file, text.as_bytes(), files::Existing::Kept)?)
 }
 
 fn list_faults(json: bool) -> ExitCode {

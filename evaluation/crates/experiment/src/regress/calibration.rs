@@ -99,7 +99,8 @@ impl Calibration {
             std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
         }
         let text = serde_json::to_string_pretty(self)? + "\n";
-        std::fs::write(path, text).with_context(|| path.display().to_string())
+        veil_env::files::write_whole(path, text.as_bytes(), veil_env::files::Existing::Replaced)
+            .with_context(|| path.display().to_string())
     }
 
     /// Adds the results of runs of one version, and returns them as a table. Fails if they are too few to show any change.

@@ -17,7 +17,7 @@ use veil_types::{StoredFormat, shown};
 pub use self::{
     lock::LockFile,
     path::{is_clutter, resolve},
-    temporary::{Existing, Readers, TemporaryFile, folder_of},
+    temporary::{Existing, Readers, TemporaryFile, folder_of, write_whole},
 };
 
 /// A file that cannot be read or written.

@@ -2,8 +2,8 @@
 
 use std::{
     fs::{self, File, Permissions},
-    io,
-    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
+    io::{self, Write as _},
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown},
     path::{Path, PathBuf},
 };
 
@@ -86,6 +86,19 @@ impl TemporaryFile {
     }
 }
 
+/// Writes a user's file whole, or not at all. A file that it replaces keeps its mode, its owner and the links to it.
+pub fn write_whole(path: &Path, content: &[u8], existing: Existing) -> io::Result<()> {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let mut new = TemporaryFile::new(&path, Readers::Usual)?;
+    if let Ok(old) = path.metadata() {
+        new.set_mode(old.mode() & 0o777)?;
+        // Only root can, and only root would take the file from its owner.
+        let _ = fchown(&new.file, Some(old.uid()), Some(old.gid()));
+    }
+    new.file.write_all(content)?;
+    new.persist(existing).map(drop)
+}
+
 /// The folder of a file.
 pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
@@ -93,9 +106,21 @@ pub fn folder_of(path: &Path) -> &Path {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-
     use super::*;
+
+    #[test]
+    fn a_replaced_file_keeps_its_mode_and_links_and_is_never_written_in_place() {
+        let folder = tempfile::tempdir().unwrap();
+        let [file, link] = ["file", "link"].map(|name| folder.path().join(name));
+        fs::write(&file, "old")
+            .and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o600)))
+            .unwrap();
+        std::os::unix::fs::symlink(&file, &link).unwrap();
+        let old = File::open(&file).unwrap();
+        write_whole(&link, b"new", Existing::Replaced).unwrap();
+        assert_eq!([io::read_to_string(old).unwrap(), fs::read_to_string(&file).unwrap()], ["old", "new"]);
+        assert!(link.is_symlink() && file.metadata().unwrap().mode() & 0o777 == 0o600);
+    }
 
     #[test]
     fn a_file_takes_its_name_at_the_end_and_leaves_nothing_before() {
