@@ -67,12 +67,12 @@ fn everything_is_encoded_as_listed() {
 
 #[test]
 fn released_versions_stay_as_they_are() {
-    // The sections up to protocol 16 and cluster version 4.
-    let released = LAYOUT.split("\n# ").take(5).map(str::trim_end).collect::<Vec<_>>().join("\n");
+    // The sections up to protocol 17 and cluster version 5.
+    let released = LAYOUT.split("\n# ").take(6).map(str::trim_end).collect::<Vec<_>>().join("\n");
     let hash: String =
         digest(&SHA256, released.as_bytes()).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(
-        hash, "e5acdf78ecd12880e6cde153846d979cbaa0d8d26b74e96ba5cf3d0f0325b26a",
+        hash, "64d1a3cf7a5bc1bed70c875e3f42f88887acbdcd1c3fbd7936232a35f6d3faa7",
         "only the name of an enum or a variant may change here"
     );
 }

@@ -21,7 +21,7 @@ use veil_types::StoredFormat;
 
 use super::{Release, TIMEOUT, edit, files, releases};
 
-const LATEST: &str = "ac55e338";
+const LATEST: &str = "4e641b35";
 const LIBRARY: &str = "home/library/anna";
 const LOG: &str = "three/n1/data/log/0000000001.log";
 const SNAPSHOT: &str = "three/n1/data/snapshot";

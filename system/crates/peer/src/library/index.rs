@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_index_of_a_release_is_read() {
-        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338"] {
+        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338", "4e641b35"] {
             let folder = tempfile::tempdir().unwrap();
             test_support::stored::unpack(release, folder.path());
             let image = std::fs::read_to_string(folder.path().join("fetched.id")).unwrap().parse().unwrap();
@@ -109,7 +109,7 @@ mod tests {
                 |home: &str| Index::open(&folder.path().join(home).join("library/anna/.veil")).items();
             let mut item = items("home").into_iter().find(|item| item.image == image).unwrap();
             // A manifest is signed when an image is served. In this archive, only the index of another home has one.
-            if release == "ac55e338" {
+            if ["ac55e338", "4e641b35"].contains(&release) {
                 assert_eq!(item.owner.as_str(), "anna");
                 item = items("home-of-trash").remove(0);
             }

@@ -142,17 +142,19 @@ mod tests {
 
     #[test]
     fn a_photo_comes_back_from_the_trash_of_a_release() {
-        let folder = tempfile::tempdir().unwrap();
-        test_support::stored::unpack("ac55e338", folder.path());
-        let image = fs::read_to_string(folder.path().join("trash/deleted.id")).unwrap().parse().unwrap();
-        let library = Library::at(folder.path().join("home-of-trash/library/carl"));
-        let mut trash = Trash::of(&library);
-        assert_eq!(
-            Vec::from_iter(trash.files.iter().map(|(image, file)| (*image, file.owner.as_str()))),
-            [(image, "anna")]
-        );
-        let item = library.read_item(&trash.take_out(image).unwrap().unwrap()).unwrap().unwrap();
-        assert_eq!((item.image, item.owner.as_str()), (image, "anna"));
+        for release in ["ac55e338", "4e641b35"] {
+            let folder = tempfile::tempdir().unwrap();
+            test_support::stored::unpack(release, folder.path());
+            let image = fs::read_to_string(folder.path().join("trash/deleted.id")).unwrap().parse().unwrap();
+            let library = Library::at(folder.path().join("home-of-trash/library/carl"));
+            let mut trash = Trash::of(&library);
+            assert_eq!(
+                Vec::from_iter(trash.files.iter().map(|(image, file)| (*image, file.owner.as_str()))),
+                [(image, "anna")]
+            );
+            let item = library.read_item(&trash.take_out(image).unwrap().unwrap()).unwrap().unwrap();
+            assert_eq!((item.image, item.owner.as_str()), (image, "anna"));
+        }
     }
 
     #[test]

@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn the_ledger_of_a_release_is_read() {
-        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338"] {
+        for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338", "4e641b35"] {
             let folder = tempfile::tempdir().unwrap();
             test_support::stored::unpack(release, folder.path());
             let read = |name: &str| fs::read(folder.path().join(name)).unwrap();

@@ -100,7 +100,7 @@ fn a_link_in_the_place_of_the_partial_file_is_not_followed() {
 
 #[test]
 fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone() {
-    for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338"] {
+    for release in ["facbc0a", "23ee089", "1bb21084", "23d34971", "ac55e338", "4e641b35"] {
         let folder = tempfile::tempdir().unwrap();
         test_support::stored::unpack(release, folder.path());
         let at = |name: &str| folder.path().join(name);
