@@ -108,7 +108,8 @@ pub mod directory {
         SealedByOwner, Session, SetClock, SetGrant, SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrant,
         SetGroupGrantEarlier, SetKeeperGroups, SetKeepers, SetKey, SetPassword, SetQuotas, SetRegistration,
         SetRole, SettingsRecord, Unblock, Usage, User, UserRecord, UserRequest, VIEWS_KEPT, View, ViewRecord,
-        Withdraw, check_first_views, check_note, check_title, in_time, question, title_of,
+        Withdraw, check_first_views, check_note, check_title, extension::hold::OldViews, in_time, question,
+        title_of,
     };
 
     #[doc(hidden)]

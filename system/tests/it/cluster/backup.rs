@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use veil::{
-    directory::Backup,
+    directory::{Backup, OldViews},
     node::RaftConfig,
     user::{LoadError, Loaded, dump_directory, load_directory},
 };
-
-use veil_directory::extension::hold::OldViews;
 
 use super::{
     harness::{Cluster, TIMEOUT, join, name, soon},
