@@ -130,7 +130,7 @@ pub(crate) fn reserve_room(run: &Path) -> Option<File> {
 
 /// Replaces the scenario of a run in progress. The file has the run's lock, so it is overwritten, once there is room.
 pub(crate) fn update_scenario(run: &Path, scenario: &str) -> std::io::Result<()> {
-    let mut file = File::options().write(true).open(run.join(file::SCENARIO))?;
+    let mut file = File::options().write(true).create(true).truncate(false).open(run.join(file::SCENARIO))?;
     let length = scenario.len() as u64;
     match rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, length) {
         Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => file.write_all(scenario.as_bytes())?,
