@@ -20,10 +20,12 @@ const SECRET_LIMIT: u64 = 64 << 10;
 /// Reads a file, or standard input if the path is `-`. Fails if there are more than `limit` bytes, without
 /// reading them.
 pub(crate) fn read_file(path: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
-    if path.as_os_str() == STANDARD {
-        return veil_env::files::text::take(io::stdin().lock(), limit).context("standard input");
-    }
-    veil_env::files::text::read(path, limit).with_context(|| shown(path))
+    let (name, read) = if path.as_os_str() == STANDARD {
+        ("standard input".to_owned(), veil_env::files::text::take(io::stdin().lock(), limit))
+    } else {
+        (shown(path), veil_env::files::text::read(path, limit))
+    };
+    read.map_err(|error| anyhow::anyhow!("{name}: {error}"))
 }
 
 /// Reads a sealed file. Waits for up to `timeout` while its permissions are being updated.
