@@ -55,8 +55,9 @@ fn record(evaluation: &Path, scenario: &Path, to: &Path) {
     // An early release may not know every key.
     let Some(run) = entries(runs.path()).pop() else { return };
     copy(&run, to, |name| {
-        let is_recorded = ["runs", "events.csv", "nodes.csv", "stages.csv", "machine.csv"].contains(&name);
-        is_recorded
+        let tables = ["events", "nodes", "stages", "machine", "transitions", "evidence"];
+        name == "runs"
+            || name.strip_suffix(".csv").is_some_and(|table| tables.contains(&table))
             || name.starts_with("experiment-")
             || [".json", ".toml", ".bin"].iter().any(|end| name.ends_with(end))
     });
