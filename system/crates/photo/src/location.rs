@@ -10,7 +10,8 @@ const MAX_HEADERS: usize = 256;
 /// Maximum size of the compressed texts of a PNG, unpacked, bytes.
 const MAX_TEXT: usize = 8 << 20;
 /// How the XMP properties with a position or a place end.
-const XMP_NAMES: [&[u8]; 5] = [b"PSLatitude", b"psLatitude", b":City", b":Location", b":Sublocation"];
+const XMP_NAMES: [&[u8]; 6] =
+    [b"PSLatitude", b"PSDestLatitude", b"psLatitude", b":City", b":Location", b":Sublocation"];
 
 /// Whether a file contains a position or the name of a place, in EXIF, XMP or IPTC data.
 ///
@@ -71,7 +72,8 @@ fn search(file: &[u8]) -> bool {
 fn has_position(tiff: Tiff<'_>) -> bool {
     const GPS: u16 = 0x8825;
     const GEOTIFF_TIE_POINT: u16 = 33_922;
-    const LATITUDE_AND_LONGITUDE: [u16; 2] = [2, 4];
+    // Those of the camera, and those of what it shows.
+    const LATITUDE_AND_LONGITUDE: [u16; 4] = [2, 4, 0x14, 0x16];
 
     let Ok(first) = tiff.first() else { return false };
     let Some(Ok(gps)) = tiff.value(&first, GPS).map(|at| tiff.directory(at)) else {
@@ -82,11 +84,14 @@ fn has_position(tiff: Tiff<'_>) -> bool {
     angles.flat_map(|angle| angle.as_chunks::<8>().0.iter().take(3)).any(|fraction| fraction[..4] != [0; 4])
 }
 
-/// Whether the name of an attribute or element is followed by text.
+/// Whether the name of an attribute or element, or the keyword of a PNG's text, is followed by text.
 fn has_value(after: &[u8]) -> bool {
-    match after {
-        [b'=', quote @ (b'"' | b'\''), next, ..] => next != quote,
-        [b'>', next, ..] => *next != b'<' && !next.is_ascii_whitespace(),
+    match after.trim_ascii_start() {
+        [b'=', value @ ..] => {
+            matches!(value.trim_ascii_start(), [quote @ (b'"' | b'\''), next, ..] if next != quote)
+        }
+        [b'>', text @ ..] => text.trim_ascii_start().first().is_some_and(|next| *next != b'<'),
+        [0, next, ..] => *next != 0,
         _ => false,
     }
 }
@@ -106,7 +111,7 @@ fn has_iptc_place(data: &[u8]) -> bool {
     false
 }
 
-/// The texts of a PNG, unpacked. ImageMagick stores EXIF data in them, as lines of hexadecimal digits.
+/// The texts of a PNG, unpacked, each after its keyword. ImageMagick stores EXIF data in them, as lines of hexadecimal digits.
 fn png_texts(file: &[u8]) -> Vec<Vec<u8>> {
     let Ok(png) = Png::from_bytes(Bytes::copy_from_slice(file)) else { return Vec::new() };
     let mut room = MAX_TEXT;
@@ -121,11 +126,12 @@ fn png_texts(file: &[u8]) -> Vec<Vec<u8>> {
         let text = match (&chunk.kind(), rest) {
             (b"tEXt", text) => text.to_vec(),
             (b"zTXt", [_, packed @ ..]) => unpack(packed)?,
+            (b"iTXt", [0, _, rest @ ..]) => rest.splitn(3, |byte| *byte == 0).nth(2)?.to_vec(),
             (b"iTXt", [1, _, rest @ ..]) => unpack(rest.splitn(3, |byte| *byte == 0).nth(2)?)?,
             _ => return None,
         };
         if !keyword.starts_with(b"Raw profile type") {
-            return Some(text);
+            return Some([keyword, b"\0", &text].concat());
         }
         // After an empty line, the type and the length.
         hex::decode(text.split(|byte| *byte == b'\n').skip(3).flatten().copied().collect::<Vec<u8>>()).ok()
@@ -150,6 +156,11 @@ mod tests {
             (&exif(1, 0, &[]), false),
             (b"<exif:GPSLatitude>52,30.9N</exif:GPSLatitude>", true),
             (b"<exif:GPSLatitude></exif:GPSLatitude>\n", false),
+            (b"<exif:GPSLatitude>\n 48,51.5N\n</exif:GPSLatitude>", true),
+            (b"<exif:GPSLatitude>\n </exif:GPSLatitude>\n </rdf:Description>", false),
+            (b"exif:GPSLatitude = \"48,51.5N\"", true),
+            (b"exif:GPSLatitude = \"\" ", false),
+            (b"exif:GPSDestLatitude=\"48,51.5N\"", true),
             (b"photoshop:City=\"Cairo\"", true),
             (b"photoshop:City=\"\" ", false),
             (b"8BIM\x04\x04\0\0\0\0\0\x10\x1c\x02\x05\0\x01x\x1c\x02\x5a\0\x05Cairo", true),
@@ -157,6 +168,34 @@ mod tests {
             (b"\xa9xyz\0\x12\x15\xc7+52.5163+013.3777/", true),
         ] {
             assert_eq!(has_location(&[&plain, appended].concat()), expected, "{}", appended.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn the_position_of_a_destination_counts() {
+        for tag in [0x14, 0x16] {
+            let mut exif = exif(1, 52, &[]);
+            // The first entry of the GPS directory.
+            assert_eq!(std::mem::replace(&mut exif[50], tag), 2);
+            assert!(has_location(&exif));
+        }
+    }
+
+    #[test]
+    fn a_png_loses_a_position_that_a_keyword_names() {
+        let text = b"48/1,51/1,30/1";
+        let packed = fdeflate::compress_to_vec(text);
+        for (kind, head, text) in [
+            (b"tEXt", &b""[..], &text[..]),
+            (b"zTXt", b"\0", &packed),
+            (b"iTXt", b"\0\0\0\0", text),
+            (b"iTXt", b"\x01\0\0\0", &packed),
+        ] {
+            let plain = encoded(&picture(48, 32), ImageFormat::Png);
+            let mut png = Png::from_bytes(plain.clone().into()).unwrap();
+            png.chunks_mut()
+                .insert(1, PngChunk::new(*kind, [b"exif:GPSLatitude\0", head, text].concat().into()));
+            assert_eq!(without_location(png.encoder().bytes()).unwrap(), plain);
         }
     }
 
