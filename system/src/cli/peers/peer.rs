@@ -103,9 +103,6 @@ pub(crate) struct PeerArgs {
     /// it, and without its other metadata.
     #[arg(long, requires = "watch", conflicts_with = "watch_strip_metadata")]
     watch_keep_location: bool,
-    /// The default. Service units have it.
-    #[arg(long = "stay-logged-out", hide = true)]
-    _stay_logged_out: bool,
     #[command(flatten)]
     who: UserArgs,
 }

@@ -179,7 +179,7 @@ fn photos_that_were_sealed_into_a_new_folder_before_the_first_peer_are_delivered
 fn a_revoked_session_does_not_return() {
     let scene = Scene::new();
     let session = scene.home().join("users/anna.session");
-    for command in ["peer", "peer --stay-logged-out", "open --print"] {
+    for command in ["peer", "open --print"] {
         scene.done(["login", "anna"]);
         // As if another device had ended it.
         fs::copy(&session, scene.at("session")).unwrap();
@@ -188,6 +188,7 @@ fn a_revoked_session_does_not_return() {
         scene.refused(command.split(' ').chain(["--user", "anna"]), "ended from another device");
         assert!(!session.exists());
     }
+    assert_eq!(scene.run(["peer", "--stay-logged-out"]).code, Some(2));
 }
 
 #[test]
