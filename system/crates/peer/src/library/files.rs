@@ -92,6 +92,7 @@ impl Library {
     /// # Errors
     /// If a file cannot be deleted.
     pub fn delete_all(&self) -> Result<(), UserError> {
+        self.untrash_originals()?;
         // A picture that is named by its hash only looks like a sealed file.
         for (_, path) in self
             .all_files()?

@@ -16,7 +16,7 @@ use super::{Library, thumbnails::write};
 use crate::transfer::{file_name, image_in};
 
 /// The folder for originals. It is not hidden, because it belongs to the user and not to the peer.
-const FOLDER: &str = "originals";
+pub(super) const FOLDER: &str = "originals";
 
 impl Library {
     /// Keeps the original of an own image. Only the user can read the file, and no peer passes it on.

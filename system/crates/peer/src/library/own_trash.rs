@@ -14,7 +14,7 @@ use veil_env::{FileError, files::folder_of, system_clock};
 use veil_types::ImageId;
 use veil_user::{RETENTION_MS, removed};
 
-use super::Library;
+use super::{Library, originals};
 
 const FOLDER: &str = "trash";
 
@@ -56,6 +56,13 @@ impl Library {
             move_files(&path, &to).map_err(FileError::at(&path))?;
         }
         Ok(())
+    }
+
+    /// Moves the kept originals in the trash back, and leaves the other files there.
+    pub(super) fn untrash_originals(&self) -> Result<(), FileError> {
+        let to = self.folder.join(originals::FOLDER);
+        let mut folders = self.own_trash().into_values().map(|folder| folder.join(originals::FOLDER));
+        folders.try_for_each(|folder| removed(&folder, |folder| move_files(folder, &to)))
     }
 
     /// Moves the files in a folder of the trash back.

@@ -133,3 +133,17 @@ fn an_account_is_deleted_only_when_its_peer_has_ended() {
     peer.child.wait().unwrap();
     assert_eq!(named(&scene, &scene.home(), "anna"), "");
 }
+
+#[test]
+fn a_kept_original_in_the_trash_outlives_the_account() {
+    let scene = Scene::new();
+    Peer::start(&scene, "anna", &[]).0.kill();
+    anna(&scene, "seal photo.png --keep-original");
+    anna(&scene, "delete photo.sealed.png");
+    let originals = scene.home().join("library/anna/originals");
+    assert!(scene.names(&originals).is_empty());
+    assert!(anna(&scene, "delete-account anna").contains("kept originals"));
+    let kept =
+        Vec::from_iter(scene.names(&originals).iter().map(|name| fs::read(originals.join(name)).unwrap()));
+    assert_eq!(kept, [fs::read(scene.at("photo.png")).unwrap()]);
+}
