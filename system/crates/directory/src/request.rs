@@ -13,6 +13,11 @@ pub trait UserRequest {
     const NAME: &'static str;
     /// The type of the result.
     type Reply;
+
+    /// The cluster version that its content needs, where that can be newer than the request itself.
+    fn content_version(&self) -> u16 {
+        1
+    }
 }
 
 /// Who a request comes from, as far as the receiving node can tell by itself.

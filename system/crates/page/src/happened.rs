@@ -83,7 +83,8 @@ pub fn progress(of: &str, verified: u64, total: u64) -> String {
 /// A queued change as text.
 pub fn wanted(change: &QueuedChange) -> String {
     match change {
-        QueuedChange::Grant(SetGrant { image, viewer, views, .. }) => gets(viewer, *image, *views),
+        QueuedChange::Grant(SetGrant { image, viewer, views, .. })
+        | QueuedChange::End(SetGrant { image, viewer, views, .. }) => gets(viewer, *image, *views),
         QueuedChange::GroupGrant(SetGroupGrant { image, group, views, .. }) => {
             gets(&format!("@{group}"), *image, *views)
         }

@@ -16,7 +16,7 @@ use veil_directory::{
     Change, MAX_RECORDS, REQUEST_WINDOW_MS, Refusal, Withdraw,
     extension::{
         ExtensionCommand,
-        album::{Grantee, MovePhotos, SetGrants, Share},
+        album::{EndGrants, Grantee, MovePhotos, SetGrants, Share},
         dump::{Restored, Restores},
         hold::RepeatGrants,
         receipt::{Receipts, Reregister},
@@ -308,6 +308,7 @@ impl LoggedIn {
                     lost.extend((!grants.contains_key(whom)).then(|| whom.to_string()));
                     continue;
                 };
+                let is_cleared = intent.cleared.contains(&(image, whom.clone()));
                 let set = |steps: &[u32]| {
                     let share =
                         |&views| Share { grantee: whom.clone().grantee(), views, images: vec![image] };
@@ -318,6 +319,9 @@ impl LoggedIn {
                     };
                     async move {
                         match is_held {
+                            _ if is_cleared => {
+                                self.client.execute(EndGrants(command)).timeout(self.timeout).await
+                            }
                             true => self.client.execute(RepeatGrants(command)).timeout(self.timeout).await,
                             false => self.client.execute(command).timeout(self.timeout).await,
                         }
@@ -325,6 +329,7 @@ impl LoggedIn {
                 };
                 // A revocation also ends the views that a user has through a group.
                 let has_group_views = views == 0
+                    && !is_cleared
                     && matches!(whom, UserOrGroup::User(user) if !photo.details.group_grants.is_empty()
                         && !self.access(&[image]).await?.revocable(user).is_empty());
                 let left = grants.get(whom).map(|grant| grant.left).max(has_group_views.then_some(1));

@@ -158,6 +158,7 @@ impl Journal {
             Extended::Extension(ExtensionRequest::Execute(
                 _,
                 command @ (ExtensionCommand::SetGrants(_)
+                | ExtensionCommand::EndGrants(_)
                 | ExtensionCommand::MovePhotos(_)
                 | ExtensionCommand::RenameAlbum(_)
                 | ExtensionCommand::Undelete(_)),

@@ -148,3 +148,24 @@ fn revoking_or_blocking_a_user_ends_their_views_through_a_group() {
         assert!(ended.out.contains(said), "{said}: {ended:?}");
     }
 }
+
+#[test]
+fn a_group_gets_what_was_taken_back_from_everybody_even_after_a_restore() {
+    with_a_cluster(
+        r#"opens() { as_operator $1 view $2.png -o - > /dev/null; }
+        cy group create family; as_operator cluster group ask family; cy group accept family dora
+        for name in lake sea hill; do
+            { cat photo.png; echo $name; } | cy seal - -o $name.png --album ${name/hill/sea} --for dora=9
+        done
+        veil cluster backup cluster -o backup.tar
+        cy album revoke lake; cy album revoke sea
+        for folder in cluster new; do
+            for name in lake sea; do
+                opens $folder $name && exit 1
+                cy grant $name.png family 5 --group; opens $folder $name
+            done
+            test $folder = new && break
+            stop; veil cluster restore backup.tar new; start new; as_operator new login dora; cy login cy
+        done"#,
+    );
+}

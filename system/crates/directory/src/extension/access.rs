@@ -66,6 +66,8 @@ impl Directory {
         });
         let state = |(grantee, grant): (Grantee, Grant)| {
             let ending = self.ended_grants.get(&(id, grantee.clone())).and_then(|ended| ended.ending);
+            let ending =
+                ending.map(|ending| if ending == Ending::Cleared { Ending::Revoked } else { ending });
             GrantState { grantee, grant, ending }
         };
         visible.map(state).collect()
@@ -106,9 +108,9 @@ impl Question for Closures {
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
         let mut closed = Closed { blocked: directory.blocked(&self.owner), ..Closed::default() };
         for id in self.images.into_iter().filter(|id| directory.owner(&self.owner, *id).is_ok()) {
-            for GrantState { grantee, grant, ending } in directory.grant_states(&self.owner, id) {
+            for GrantState { grantee, grant, .. } in directory.grant_states(&self.owner, id) {
                 match grantee {
-                    Grantee::User(user) if ending == Some(Ending::Revoked) => closed.revoked.push((id, user)),
+                    Grantee::User(user) if directory.is_revoked(id, &user) => closed.revoked.push((id, user)),
                     _ if grant.left > 0 && directory.is_held(&self.owner, id, grantee.clone()) => {
                         closed.held.insert(id);
                     }

@@ -66,6 +66,17 @@ impl Execute for SetGrants {
     }
 
     fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+        self.execute_by(Directory::set_share, directory, request)
+    }
+}
+
+impl SetGrants {
+    fn execute_by(
+        self,
+        set: fn(&mut Directory, &UserName, Share) -> Result<Share, Refusal>,
+        directory: &mut Directory,
+        request: RequestId,
+    ) -> Applied {
         let Self { owner, shares, answer } = self;
         let grants = shares.iter().map(|share| share.images.len() as u64).sum();
         at_most("number of grants in one change", grants, MAX_GRANTS_AT_ONCE as u64)?;
@@ -81,11 +92,30 @@ impl Execute for SetGrants {
                 }
                 None => {}
             }
-            let changed = shares.into_iter().map(|share| directory.set_share(&owner, share));
+            let changed = shares.into_iter().map(|share| set(directory, &owner, share));
             let changed = changed.collect::<Result<Vec<_>, _>>()?;
             directory.announce(&owner, &changed);
             Ok(())
         })
+    }
+}
+
+/// Takes photos back from everybody. Unlike [`SetGrants`], it keeps no further user from the later views of their groups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndGrants(pub SetGrants);
+
+impl UserRequest for EndGrants {
+    const NAME: &'static str = "end_grants";
+    type Reply = ();
+}
+
+impl Execute for EndGrants {
+    fn permission(&self) -> Permission<'_> {
+        self.0.permission()
+    }
+
+    fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+        self.0.execute_by(Directory::end_share, directory, request)
     }
 }
 

@@ -14,7 +14,7 @@ use crate::{
     model::{
         album::AlbumId,
         device::{DeviceId, DeviceRecord},
-        ended_grant::{EndedGrant, Grantee},
+        ended_grant::{EndedGrant, Ending, Grantee},
     },
     question::{Context, Question, QuestionError},
 };
@@ -237,6 +237,11 @@ impl UserRequest for RestoreExtensions {
     const NAME: &'static str = "restore_extensions";
     /// The number of records that did not exist yet.
     type Reply = u64;
+
+    fn content_version(&self) -> u16 {
+        let is_cleared = |record: &ExtensionRecord| matches!(record, ExtensionRecord::EndedGrant(.., ended) if ended.ending == Some(Ending::Cleared));
+        if self.records.iter().any(is_cleared) { 6 } else { 1 }
+    }
 }
 
 impl Execute for RestoreExtensions {

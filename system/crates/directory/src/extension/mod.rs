@@ -118,7 +118,7 @@ macro_rules! table {
 
             /// The cluster version that has introduced it.
             pub fn cluster_version(&self) -> u16 {
-                match self { $(Self::$row(_) => $version,)* }
+                match self { $(Self::$row(row) => row.content_version().max($version),)* }
             }
 
             /// The permission that it needs.
@@ -195,6 +195,7 @@ commands! {
     hold::ReleaseViews since 6,
     hold::RepeatGrants since 6,
     old_keys::RetireKey since 6,
+    album::EndGrants since 6,
 }
 
 questions! {

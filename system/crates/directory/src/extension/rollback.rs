@@ -134,7 +134,7 @@ impl Execute for RevokeViews {
                 let Some(image) = directory.images.get(&id).cloned() else { continue };
                 let owner = Grantee::User(image.owner.clone());
                 for (grantee, _) in image.all_grants().filter(|(grantee, _)| *grantee != owner) {
-                    directory.set_share(&image.owner, Share { grantee, views: 0, images: vec![id] })?;
+                    directory.end_share(&image.owner, Share { grantee, views: 0, images: vec![id] })?;
                 }
             }
             Ok(())

@@ -26,6 +26,9 @@ pub enum Ending {
     UsedUp,
     /// The owner has set the views to 0.
     Revoked,
+    /// The image was taken back from everybody, which does not keep this user from later views of their groups. Users are
+    /// told [`Revoked`](Self::Revoked). Since cluster version 6.
+    Cleared,
 }
 
 /// What is kept about a grant until it gets views again.

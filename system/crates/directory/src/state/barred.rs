@@ -5,6 +5,7 @@ use veil_types::{ImageId, UserName};
 use super::Directory;
 use crate::{
     Image, Refusal,
+    extension::album::Share,
     model::ended_grant::{Ending, Grantee},
 };
 
@@ -21,10 +22,29 @@ impl Directory {
 
     /// Whether the owner has blocked the user, or has taken the image back from them and not granted it to them since.
     pub(crate) fn is_barred(&self, id: ImageId, owner: &UserName, user: &UserName) -> bool {
-        let ending = || self.ended_grants.get(&(id, Grantee::User(user.clone())))?.ending;
-        self.bars_users()
-            && owner != user
-            && (self.has_blocked(owner, user) || ending() == Some(Ending::Revoked))
+        self.bars_users() && owner != user && (self.has_blocked(owner, user) || self.is_revoked(id, user))
+    }
+
+    /// Whether the image was taken back from this user in particular.
+    pub(crate) fn is_revoked(&self, id: ImageId, user: &UserName) -> bool {
+        let ended = self.ended_grants.get(&(id, Grantee::User(user.clone())));
+        ended.is_some_and(|ended| ended.ending == Some(Ending::Revoked))
+    }
+
+    /// Sets a share like [`set_share`](Self::set_share), but bars nobody who was not barred before.
+    pub(crate) fn end_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
+        let mut spared = share.images.clone();
+        spared.retain(|id| {
+            self.bars_users() && matches!(&share.grantee, Grantee::User(user) if !self.is_revoked(*id, user))
+        });
+        let changed = self.set_share(owner, share)?;
+        for id in spared.into_iter().filter(|_| changed.views == 0) {
+            match self.image(id).and_then(|image| image.grant_of(&changed.grantee)) {
+                Some(_) => self.end_grant(id, changed.grantee.clone(), Ending::Cleared),
+                None => self.forget_ending(owner, id, changed.grantee.clone()),
+            }
+        }
+        Ok(changed)
     }
 
     /// The views that a user can use, directly and through groups. `None` without any grant, or if they are blocked.

@@ -6,9 +6,10 @@ use super::{
     *,
 };
 use crate::extension::{
-    album::{Grantee, SetGrants, Share},
+    album::{EndGrants, Grantee, SetGrants, Share},
     hold::{HoldViews, OldViews, ReleaseViews, RepeatGrants},
     old_keys::{KeyUse, TRASH_MS},
+    rollback::RevokeViews,
 };
 
 /// Anna has shared an image with ben, and with a group that he and carl are in.
@@ -54,6 +55,27 @@ fn a_revocation_ends_the_views_through_a_group_until_the_user_gets_a_grant() {
     assert!(fixture.directory.viewer(&name("ben"), image).is_err(), "he gets no ticket");
     fixture.does(grant("anna", image, "ben", 1)).unwrap();
     assert_eq!([opens(&mut fixture, image), opens(&mut fixture, image)], [[true, true, false]; 2]);
+}
+
+#[test]
+fn taking_a_photo_back_from_everybody_bars_only_those_who_were_barred() {
+    for is_operator in [false, true] {
+        let (mut fixture, image) = shared_at(6);
+        fixture.does(grant("anna", image, "carl", 0)).unwrap();
+        let mut all = share("ben", 0, image);
+        all.shares.extend(share("carl", 0, image).shares);
+        all.shares.push(Share { grantee: Grantee::Group(group("family")), views: 0, images: vec![image] });
+        match is_operator {
+            true => fixture.extends(Actor::Operator, RevokeViews::of([image].into_iter()).remove(0)),
+            false => fixture.extends(anna(), EndGrants(all)),
+        }
+        .unwrap();
+        assert_eq!(opens(&mut fixture, image), [true, false, false]);
+        fixture.grants_group("anna", image, "family", 9).unwrap();
+        assert_eq!(opens(&mut fixture, image), [true, true, false]);
+        fixture.does(grant("anna", image, "ben", 0)).unwrap();
+        assert_eq!(opens(&mut fixture, image), [true, false, false]);
+    }
 }
 
 #[test]

@@ -442,7 +442,7 @@ impl LoggedIn {
         let Refusal::QuotaUsedUp { image, viewer } = refusal else { return refusal.to_string() };
         match self.endings(&[*image]).await.get(image) {
             Some(Ending::UsedUp) => format!("{viewer} has used up all views of image {image}"),
-            Some(Ending::Revoked) => format!(
+            Some(Ending::Revoked | Ending::Cleared) => format!(
                 "the owner has revoked {viewer}'s views of image {image}: `veil request` asks for new ones"
             ),
             None => refusal.to_string(),

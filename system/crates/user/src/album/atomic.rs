@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use veil_client::ClientError;
 use veil_directory::extension::{
     access::GrantStates,
-    album::{MAX_GRANTEES, MAX_GRANTS_AT_ONCE, SetGrants, Share},
+    album::{EndGrants, MAX_GRANTEES, MAX_GRANTS_AT_ONCE, SetGrants, Share},
 };
 use veil_types::UserName;
 
@@ -35,7 +35,15 @@ impl LoggedIn {
             let probe = GrantStates { user: self.user.clone(), images: Vec::new() };
             self.client.query(probe).timeout(self.timeout).await?;
             is_repeatable = changes.iter().all(QueuedChange::is_revocation);
+            let is_for_everybody = changes.iter().any(|change| matches!(change, QueuedChange::End(_)));
             for command in commands {
+                if is_for_everybody {
+                    match self.client.execute(EndGrants(command.clone())).timeout(self.timeout).await {
+                        Ok(()) => continue,
+                        Err(error) if error.needs_upgrade() => {}
+                        Err(error) => return Err(error.into()),
+                    }
+                }
                 self.client.execute(command).timeout(self.timeout).await?;
             }
             Ok::<_, UserError>(Submitted::Done)

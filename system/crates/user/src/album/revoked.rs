@@ -20,7 +20,7 @@ impl QueuedChange {
     /// The change of the directory, if this one revokes a grant.
     pub(crate) fn as_revocation(&self) -> Option<Change> {
         match self {
-            Self::Grant(set) if set.views == 0 => Some(set.clone().into()),
+            Self::Grant(set) | Self::End(set) if set.views == 0 => Some(set.clone().into()),
             Self::GroupGrant(set) if set.views == 0 => Some(set.clone().into()),
             _ => None,
         }

@@ -79,7 +79,10 @@ impl LoggedIn {
             Some(from) => images.iter().map(|image| (*image, from.clone())).collect(),
             None => self.journalled_grants(images),
         };
-        let revoke = |(image, whom): &(ImageId, UserOrGroup)| self.grant(*image, whom, 0);
+        let revoke = |(image, whom): &(ImageId, UserOrGroup)| match self.grant(*image, whom, 0) {
+            QueuedChange::Grant(set) if from.is_none() => QueuedChange::End(set),
+            change => change,
+        };
         self.note_wanted(&Vec::from_iter(wanted.iter().map(revoke)));
         let meant = grants.into_iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
         let mut meant = Vec::from_iter(meant.map(|grant| (grant.image, grant.whom)));

@@ -25,6 +25,8 @@ pub(super) struct Intent {
     pub(super) views: BTreeMap<ImageId, BTreeMap<UserOrGroup, Option<u32>>>,
     /// The revocations among them of which no grant is known.
     pub(super) ungranted: BTreeSet<(ImageId, UserOrGroup)>,
+    /// Those that only took the image back from everybody, and so bar nobody.
+    pub(super) cleared: BTreeSet<(ImageId, UserOrGroup)>,
     /// When each image was deleted last.
     pub(super) withdrawn: BTreeMap<ImageId, u64>,
     /// The images that were brought back after that.
@@ -41,6 +43,7 @@ pub(super) struct Intent {
 impl Intent {
     fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
         self.ungranted.remove(&(image, whom.clone()));
+        self.cleared.remove(&(image, whom.clone()));
         self.views.entry(image).or_default().insert(whom, Some(views));
     }
 
@@ -78,6 +81,17 @@ impl Intent {
                     images
                         .into_iter()
                         .for_each(|image| self.set(image, UserOrGroup::of(grantee.clone()), views));
+                }
+            }
+            Noted::Extension(ExtensionCommand::EndGrants(end)) => {
+                for Share { grantee, images, .. } in end.0.shares {
+                    let whom = UserOrGroup::of(grantee);
+                    for image in images {
+                        if self.views.entry(image).or_default().insert(whom.clone(), Some(0)) != Some(Some(0))
+                        {
+                            self.cleared.insert((image, whom.clone()));
+                        }
+                    }
                 }
             }
             Noted::Extension(ExtensionCommand::MovePhotos(moved)) => {

@@ -5,7 +5,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
-use veil_directory::{AnswerRequest, Ask, AskForViews, Refusal, SetGrant, SetGroupGrant};
+use veil_directory::{
+    AnswerRequest, Ask, AskForViews, Refusal, SetGrant, SetGroupGrant,
+    extension::album::{EndGrants, Grantee, SetGrants, Share},
+};
 use veil_types::{ImageId, UserName, count_of};
 
 use crate::{UserOrGroup, device::pending::Turn};
@@ -21,6 +24,8 @@ pub enum QueuedChange {
     Ask(AskForViews),
     /// Answers a request for views.
     Answer(AnswerRequest),
+    /// Revokes a user's grant because the image is taken back from everybody. See [`EndGrants`].
+    End(SetGrant),
 }
 
 impl QueuedChange {
@@ -33,6 +38,7 @@ impl QueuedChange {
     pub(crate) fn views_set(&self) -> Option<(ImageId, UserOrGroup, u32)> {
         match self {
             Self::Grant(SetGrant { image, viewer: user, views, .. })
+            | Self::End(SetGrant { image, viewer: user, views, .. })
             | Self::Answer(AnswerRequest { image, user, views: Some(views), .. }) => {
                 Some((*image, UserOrGroup::User(user.clone()), *views))
             }
@@ -50,9 +56,23 @@ impl QueuedChange {
         turn: Turn,
         deadline: Instant,
     ) -> Result<(), ClientError> {
+        if let Self::End(SetGrant { owner, image, viewer, .. }) = self.clone() {
+            let shares = vec![Share { grantee: Grantee::User(viewer), views: 0, images: vec![image] }];
+            // It is idempotent, so it does not need the turn. An older cluster bars nobody.
+            match client
+                .execute(EndGrants(SetGrants { owner, shares, answer: None }))
+                .deadline(deadline)
+                .await
+            {
+                Err(error) if error.needs_upgrade() => {}
+                done => return done,
+            }
+        }
         let (client, request) = (turn.client(client), turn.request);
         match self.clone() {
-            Self::Grant(grant) => client.set_grant(grant).request(request).deadline(deadline).await.map(drop),
+            Self::Grant(grant) | Self::End(grant) => {
+                client.set_grant(grant).request(request).deadline(deadline).await.map(drop)
+            }
             Self::GroupGrant(grant) => {
                 client.set_group_grant(grant).request(request).deadline(deadline).await.map(drop)
             }
@@ -73,7 +93,8 @@ impl QueuedChange {
     ) -> Result<bool, ClientError> {
         let details = |user: &UserName, image| client.image(user.clone(), image).deadline(deadline);
         let is_undone = match self {
-            Self::Grant(SetGrant { owner, image, viewer, .. }) => {
+            Self::Grant(SetGrant { owner, image, viewer, .. })
+            | Self::End(SetGrant { owner, image, viewer, .. }) => {
                 details(owner, *image).await.map(|image| image.grants.iter().all(|(user, _)| user != viewer))
             }
             Self::GroupGrant(SetGroupGrant { owner, image, group, .. }) => {
@@ -100,7 +121,9 @@ impl QueuedChange {
     pub(crate) fn is_revocation(&self) -> bool {
         matches!(
             self,
-            Self::Grant(SetGrant { views: 0, .. }) | Self::GroupGrant(SetGroupGrant { views: 0, .. })
+            Self::Grant(SetGrant { views: 0, .. })
+                | Self::End(_)
+                | Self::GroupGrant(SetGroupGrant { views: 0, .. })
         )
     }
 }
@@ -108,7 +131,8 @@ impl QueuedChange {
 impl fmt::Display for QueuedChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Grant(SetGrant { image, viewer, views: 0, .. }) => {
+            Self::Grant(SetGrant { image, viewer, views: 0, .. })
+            | Self::End(SetGrant { image, viewer, .. }) => {
                 write!(f, "revoke the views that {viewer} has of image {image}")
             }
             Self::Grant(SetGrant { image, viewer, views, .. }) => {
