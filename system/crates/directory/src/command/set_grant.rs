@@ -7,7 +7,8 @@ use veil_types::{
 use super::Execute;
 use crate::{
     Applied, Directory, Effect, Grant, MAX_GRANTS, MAX_VIEWS, Notice, Permission, Quota, Refusal, Usage,
-    UserRequest, at_most, model::ended_grant::Grantee,
+    UserRequest, at_most,
+    model::ended_grant::{Ending, Grantee},
 };
 
 /// Sets the number of views that a user has left; 0 revokes the grant, and is refused if the user has none. From cluster
@@ -40,7 +41,7 @@ impl Execute for SetGrant {
         directory.known_user(viewer)?;
         let image = directory.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
         // A grant of 0 views would let the user read the title and description.
-        if views == 0 && !directory.is_revocable(image, viewer) {
+        if views == 0 && !directory.is_revocable(id, image, viewer) {
             return Err(Refusal::NoGrant { image: id, viewer: viewer.clone() });
         }
         directory.grant_and_tell_change(self)
@@ -107,12 +108,22 @@ impl Directory {
         let loses_group_views = views == 0
             && self.cluster_version >= 6
             && self.views_left(id, image, &viewer).is_some_and(|left| left > 0);
+        // A bar works without a grant, so a full list does not prevent it.
+        let needs_no_grant = image.grants.len() >= MAX_GRANTS || self.is_revoked(id, &viewer);
         let used = match image.grants.get(&viewer) {
             Some(grant) => grant.used,
+            None if views == 0 && needs_no_grant && self.is_revocable(id, image, &viewer) => {
+                self.work.touch(1);
+                self.end_grant(id, Grantee::User(viewer.clone()), Ending::Revoked);
+                let image = self.image_mut(id)?;
+                image.revision += 1;
+                let (revision, is_news) = (image.revision, loses_group_views);
+                return Ok(Given { image: id, owner, viewer, views_left: 0, revision, is_news });
+            }
             None => {
                 at_most("number of grants", image.grants.len() as u64 + 1, MAX_GRANTS as u64)?;
                 // Neither the viewer nor a quota can prevent a revocation.
-                if views > 0 || !self.is_revocable(image, &viewer) {
+                if views > 0 || !self.is_revocable(id, image, &viewer) {
                     self.may_grant(&owner, &viewer)?;
                     self.room_for(&owner, Usage::of_grant())?;
                 }

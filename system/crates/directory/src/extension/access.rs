@@ -60,7 +60,9 @@ impl Directory {
         let Some(image) = self.image(id).filter(|image| !self.is_shut_out(&image.owner, user)) else {
             return Vec::new();
         };
-        let visible = image.all_grants().filter(|(grantee, _)| match grantee {
+        let bars = self.revoked_users(id).into_iter().filter(|user| image.grants.get(user).is_none());
+        let bars = bars.map(|user| (Grantee::User(user), Grant::default()));
+        let visible = image.all_grants().chain(bars).filter(|(grantee, _)| match grantee {
             Grantee::Group(group) if self.group(group).is_none() => false,
             _ => image.owner == *user || self.covers(grantee, user),
         });

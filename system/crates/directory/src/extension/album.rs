@@ -237,7 +237,8 @@ impl Directory {
             let owner = owner.clone();
             let is_news = match grantee.clone() {
                 Grantee::User(viewer)
-                    if views == 0 && !self.image(image).is_some_and(|it| self.is_revocable(it, &viewer)) =>
+                    if views == 0
+                        && !self.image(image).is_some_and(|it| self.is_revocable(image, it, &viewer)) =>
                 {
                     false
                 }

@@ -179,6 +179,17 @@ impl Directory {
             ExtensionRecord::Album(owner, name, id) => {
                 self.album_id(&owner, &name).is_some() && self.put_album(&owner, &name, id)
             }
+            ExtensionRecord::EndedGrant(
+                id,
+                Grantee::User(user),
+                EndedGrant { ending: Some(Ending::Revoked), known: None },
+            ) if self.cluster_version >= 6
+                && self.image(id).is_some_and(|image| image.grants.get(&user).is_none()) =>
+            {
+                let is_new = !self.is_revoked(id, &user);
+                self.end_grant(id, Grantee::User(self.known_name(&user)?), Ending::Revoked);
+                is_new
+            }
             ExtensionRecord::EndedGrant(id, grantee, ended) => {
                 let Some(image) = self.images.get(&id) else { return Ok(false) };
                 let has_ended = image.grant_of(&grantee).is_some_and(|grant| grant.left == 0);

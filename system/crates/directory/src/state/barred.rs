@@ -31,6 +31,20 @@ impl Directory {
         ended.is_some_and(|ended| ended.ending == Some(Ending::Revoked))
     }
 
+    /// The users from whom the image was taken back in particular. They need not have a grant.
+    pub(crate) fn revoked_users(&self, id: ImageId) -> Vec<UserName> {
+        // Grantees have no least value, so the search goes both ways from any one.
+        let Some(((_, any), _)) = self.ended_grants.get_min() else { return Vec::new() };
+        let from = (id, any.clone());
+        let before = self.ended_grants.range(..from.clone()).rev().take_while(|((image, _), _)| *image == id);
+        let after = self.ended_grants.range(from..).take_while(|((image, _), _)| *image == id);
+        let revoked = before.chain(after).filter_map(|((_, grantee), ended)| match grantee {
+            Grantee::User(user) if ended.ending == Some(Ending::Revoked) => Some(user.clone()),
+            _ => None,
+        });
+        revoked.collect()
+    }
+
     /// Sets a share like [`set_share`](Self::set_share), but bars nobody who was not barred before.
     pub(crate) fn end_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
         let mut spared = share.images.clone();
@@ -54,8 +68,9 @@ impl Directory {
     }
 
     /// Whether there is something to revoke: the user's own grant, or their part in that of a group.
-    pub(crate) fn is_revocable(&self, image: &Image, user: &UserName) -> bool {
+    pub(crate) fn is_revocable(&self, id: ImageId, image: &Image, user: &UserName) -> bool {
         image.grants.get(user).is_some()
+            || self.is_revoked(id, user)
             || (self.bars_users() && image.owner != *user && self.index.views_left(image, user).is_some())
     }
 

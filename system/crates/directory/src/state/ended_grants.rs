@@ -62,6 +62,10 @@ impl Directory {
         if image.owner == *user || self.views_left(id, image, user) != Some(0) {
             return current;
         }
+        // Without a grant, nothing records what they knew.
+        if image.grants.get(user).is_none() && self.is_revoked(id, user) {
+            return None;
+        }
         let mut theirs = image.all_grants().filter(|(grantee, _)| self.covers(grantee, user));
         // The user's own grant comes first: they may have joined a group after its views ended.
         theirs.find_map(|(grantee, _)| self.earlier_about(id, grantee)).or(current)

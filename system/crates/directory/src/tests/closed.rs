@@ -6,7 +6,9 @@ use super::{
     *,
 };
 use crate::extension::{
+    access::Closures,
     album::{EndGrants, Grantee, SetGrants, Share},
+    dump::RestoreExtensions,
     hold::{HoldViews, OldViews, ReleaseViews, RepeatGrants},
     old_keys::{KeyUse, TRASH_MS},
     rollback::RevokeViews,
@@ -76,6 +78,33 @@ fn taking_a_photo_back_from_everybody_bars_only_those_who_were_barred() {
         fixture.does(grant("anna", image, "ben", 0)).unwrap();
         assert_eq!(opens(&mut fixture, image), [true, false, false]);
     }
+}
+
+/// Whether a dump brings the bars back that have no grant.
+fn assert_bars_are_dumped(fixture: &Fixture) {
+    let mut loaded = Fixture { directory: fixture.directory.clone(), number: 5_000, work: 0 };
+    loaded.directory.ended_grants.clear();
+    let records = fixture.directory.dump_extensions(None);
+    loaded.extends(Actor::Operator, RestoreExtensions { records }).unwrap();
+    assert_eq!(loaded.directory.ended_grants, fixture.directory.ended_grants);
+}
+
+#[test]
+fn a_member_is_revoked_from_a_photo_that_has_no_room_for_a_grant() {
+    let others = Vec::from_iter((0..MAX_GRANTS).map(|number| format!("v{number}")));
+    let others = Vec::from_iter(others.iter().map(String::as_str));
+    let mut fixture = Fixture::of(&[&["anna", "ben", "carl"], &others[..]].concat());
+    fixture.directory.cluster_version = 6;
+    fixture.create("anna", "family").unwrap();
+    fixture.joins("ben", "family", "anna");
+    fixture.joins("carl", "family", "anna");
+    let image = fixture.image("anna", &Vec::from_iter(others.iter().map(|user| (*user, 1))));
+    fixture.grants_group("anna", image, "family", 9).unwrap();
+    fixture.does(grant("anna", image, "ben", 0)).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true, false, true]);
+    let closed = ask(&fixture, 1, NOW, Closures { owner: name("anna"), images: vec![image] });
+    assert_eq!(closed.revoked, [(image, name("ben"))]);
+    assert_bars_are_dumped(&fixture);
 }
 
 #[test]
