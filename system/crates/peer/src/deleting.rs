@@ -126,13 +126,7 @@ fn kept(me: &LoggedIn, is_chosen: impl Fn(ImageId) -> bool) -> impl Iterator<Ite
 
 /// Prepares the undeletion of own images, and returns what remains final.
 async fn prepare(me: &LoggedIn, own: &[ImageId]) -> Result<Loss, ClientError> {
-    let mut unprepared = me.prepare_undelete(own).await?;
-    if !unprepared.is_empty() {
-        let keepers = me.look_for_copies().await?.keepers;
-        unprepared
-            .retain(|image| !keepers.values().any(|seen| seen.is_verified() && seen.images.contains(image)));
-    }
-    Ok(Loss::Final(unprepared.len()))
+    Ok(Loss::Final(me.prepare_deletion(own).await?.len()))
 }
 
 /// [Withdraws](LoggedIn::withdraw) an own image. Its files stay.

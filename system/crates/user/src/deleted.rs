@@ -72,6 +72,21 @@ impl LoggedIn {
         Ok(unprepared)
     }
 
+    /// [Prepares](Self::prepare_undelete) the deletion of own images, and returns those that no keeper could bring back either.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer.
+    pub async fn prepare_deletion(&self, own: &[ImageId]) -> Result<Vec<ImageId>, ClientError> {
+        let mut unprepared = self.prepare_undelete(own).await?;
+        if !unprepared.is_empty() {
+            let keepers = self.look_for_copies().await?.keepers;
+            unprepared.retain(|image| {
+                !keepers.values().any(|seen| seen.is_verified() && seen.images.contains(image))
+            });
+        }
+        Ok(unprepared)
+    }
+
     /// The images that have such a file, and until when. Deletes the files whose time is over.
     pub fn undeletable(&self) -> BTreeMap<ImageId, u64> {
         let read = |entry: fs::DirEntry| {

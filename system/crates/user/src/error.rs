@@ -8,7 +8,7 @@ use veil_crypto::{
     seal::{OriginalError, SealError},
 };
 use veil_env::FileError;
-use veil_types::{InvalidName, UserName, shown};
+use veil_types::{InvalidName, UserName, count_of, shown};
 
 use crate::CopyError;
 
@@ -98,6 +98,13 @@ pub enum UserError {
         /// How long this program waited.
         waited: Duration,
     },
+    /// A queued deletion would have been final for so many images, and nobody could be asked.
+    #[error(
+        "{} could not be undeleted, and got taken back from everybody instead. To delete for good, repeat the command \
+         with --force",
+        count_of(*count, "photo")
+    )]
+    OnlyTakenBack { count: u32 },
     /// Too many changes wait for the cluster.
     #[error("{limit} changes are already queued: `veil queue` lists them")]
     QueueFull {

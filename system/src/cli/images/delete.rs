@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use veil_env::moment;
 use veil_peer::{UndeleteError, delete_images, empty_trash};
 use veil_types::{UserName, one_line, text::best_matches};
-use veil_user::{KeptCopy, LoggedIn, Revocation, split_title};
+use veil_user::{KeptCopy, LoggedIn, split_title};
 
 use super::{album::photos, queue::or_queue};
 use crate::cli::{
@@ -51,7 +51,7 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     images.sort();
     images.dedup();
     let deleted = confirm.run(async |is_forced| delete_images(&me, &images, is_forced).await).await;
-    let withdrawn = or_queue(deleted, &me, &who.cluster, Revocation::Withdraw(images.clone()))?;
+    let withdrawn = or_queue(deleted, &me, &who.cluster, confirm.queued(images.clone()))?;
     let undo = if withdrawn > 0 && !me.undeletable().is_empty() {
         "; `veil undelete` undoes that for 30 days"
     } else {

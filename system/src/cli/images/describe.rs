@@ -9,7 +9,7 @@ use veil_directory::{Describe, Grant, ImageDetails, Refusal};
 use veil_env::{moment, os_error::with_causes};
 use veil_peer::{DeleteError, Library, withdraw_image};
 use veil_types::count_of;
-use veil_user::{Focus, Revocation, UserError, split_title};
+use veil_user::{Focus, UserError, split_title};
 
 use crate::cli::{
     args::{
@@ -137,7 +137,7 @@ pub(crate) async fn withdraw(args: WithdrawArgs) -> anyhow::Result<()> {
     if is_gone && let Err(error) = Library::location(&me.home, &me.user)?.forget_thumbnail(image) {
         complain(format_args!("the thumbnail is still there: {}", with_causes(&error)));
     }
-    or_queue(withdrawn, &me, &who.cluster, Revocation::Withdraw(vec![image]))?;
+    or_queue(withdrawn, &me, &who.cluster, confirm.queued(vec![image]))?;
     super::delete::tell_what_stays(&me).await;
     who.cluster.done(
         format_args!("image {image} is withdrawn: nobody can open it any more"),

@@ -4,6 +4,8 @@ use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 
 use clap::Args;
 use veil_peer::DeleteError;
+use veil_types::ImageId;
+use veil_user::Revocation;
 
 use super::escape::one_line;
 
@@ -19,6 +21,11 @@ pub(crate) struct ConfirmArgs {
 }
 
 impl ConfirmArgs {
+    /// What waits in the queue if the cluster does not answer.
+    pub(crate) fn queued(self, images: Vec<ImageId>) -> Revocation {
+        if self.force { Revocation::ForcedWithdraw(images) } else { Revocation::Withdraw(images) }
+    }
+
     /// Runs a deletion, whose argument says whether it is forced. If it has to be, asks the user, and runs it again.
     pub(crate) async fn run<T>(
         self,

@@ -22,7 +22,7 @@ const NAME: &str = "revocations";
 /// A change that takes access back. It is displayed as what the user wants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Revocation {
-    /// Withdraws those of these images that are the user's own.
+    /// Withdraws those of these images that are the user's own. Any that could not be undeleted are only taken back.
     Withdraw(Vec<ImageId>),
     /// Takes images back from somebody, or else from everybody.
     Views(Vec<ImageId>, Option<UserOrGroup>),
@@ -44,6 +44,8 @@ pub enum Revocation {
     Session(Option<String>),
     /// Locks out the device that has this name or whose id begins like this, or else all others.
     Device(Option<String>),
+    /// Withdraws own images, even if that is final.
+    ForcedWithdraw(Vec<ImageId>),
 }
 
 /// A revocation that waits for the cluster.
@@ -68,7 +70,7 @@ impl fmt::Display for Revocation {
         };
         let cancels = "which cancels your password and recovery code";
         match self {
-            Self::Withdraw(images) => {
+            Self::Withdraw(images) | Self::ForcedWithdraw(images) => {
                 write!(f, "withdraw {}, and leave the files on this device", named(images))
             }
             Self::Views(images, from) => write!(f, "take {} back from {}", named(images), whom(from)),
@@ -100,17 +102,8 @@ impl LoggedIn {
     async fn carry_out(&self, revocation: Revocation) -> Result<(), UserError> {
         let (user, client, timeout) = (self.user.clone(), &self.client, self.timeout);
         let change: Change = match revocation {
-            Revocation::Withdraw(images) => {
-                for image in images {
-                    match self.withdraw(image).await {
-                        Err(UserError::Client(ClientError::Refused(
-                            Refusal::UnknownImage { .. } | Refusal::NotOwner { .. },
-                        ))) => {}
-                        done => done?,
-                    }
-                }
-                return Ok(());
-            }
+            Revocation::Withdraw(images) => return self.withdraw_queued(images, false).await,
+            Revocation::ForcedWithdraw(images) => return self.withdraw_queued(images, true).await,
             Revocation::Views(images, from) => return self.take_back(&images, from).await,
             Revocation::Album(name, from) => {
                 let own = self.own_images().await?;
@@ -161,6 +154,26 @@ impl LoggedIn {
             self.note_ineffective([change]);
         }
         Ok(result?)
+    }
+
+    async fn withdraw_queued(&self, mut images: Vec<ImageId>, is_forced: bool) -> Result<(), UserError> {
+        let own = BTreeSet::from_iter(self.own_images().await?.iter().map(|line| line.image));
+        // The answer to an earlier attempt may have been lost.
+        self.forget_content_keys(&Vec::from_iter(images.extract_if(.., |image| !own.contains(image))))?;
+        let mut spared = Box::pin(self.prepare_deletion(&images)).await?;
+        spared.retain(|_| !is_forced);
+        images.retain(|image| !spared.contains(image));
+        for image in images {
+            match self.withdraw_unprepared(image).await {
+                Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => {}
+                done => done?,
+            }
+        }
+        if spared.is_empty() {
+            return Ok(());
+        }
+        self.take_back(&spared, None).await?;
+        Err(UserError::OnlyTakenBack { count: spared.len() as u32 })
     }
 
     pub(crate) async fn take_back(

@@ -147,3 +147,21 @@ fn a_kept_original_in_the_trash_outlives_the_account() {
         Vec::from_iter(scene.names(&originals).iter().map(|name| fs::read(originals.join(name)).unwrap()));
     assert_eq!(kept, [fs::read(scene.at("photo.png")).unwrap()]);
 }
+
+#[test]
+fn a_queued_deletion_that_would_be_final_only_takes_back_unless_it_was_forced() {
+    let scene = Scene::new();
+    let image = seal(&scene, &["ben=1"], "s.png");
+    // As on a full disk, nothing can be stored for an undeletion.
+    fs::write(scene.home().join("journal/anna/deleted"), "").unwrap();
+    for (command, stays) in [("delete", true), ("withdraw", true), ("delete --force", false)] {
+        let nodes = scene.stop_nodes();
+        let queued = scene.run(format!("{command} s.png --user anna --timeout 200ms").split(' '));
+        signal(&nodes, Signal::CONT);
+        assert_eq!(queued.code, Some(75), "{queued:?}");
+        let listed = scene.run("list --json --user anna".split(' '));
+        assert_eq!(listed.err.contains("taken back from everybody instead"), stays, "{listed:?}");
+        assert_eq!(listed.out.contains(&image), stays, "{listed:?}");
+        assert!(!scene.images("ben").contains(&Some(1)));
+    }
+}
