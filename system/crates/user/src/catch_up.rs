@@ -5,6 +5,7 @@
 mod intent;
 mod release;
 mod report;
+mod seen_devices;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -78,6 +79,7 @@ impl LoggedIn {
         let mut state = State { session: journal.session.clone(), untold: Vec::new(), ..before.clone() };
         let new: Vec<Restored> =
             restores.into_iter().filter(|restored| state.restores.insert(*restored)).collect();
+        let lost_devices = self.lost_devices(&self.devices().await?, state.restores.last())?;
         let mut lines = before.untold.clone();
         if let Some(last) = state.restores.last() {
             let mut report = Report::default();
@@ -95,7 +97,7 @@ impl LoggedIn {
                 // The queue needs to know the restores. Without a session, the next command tries again.
                 let unfinished = State { untold: lines.clone(), session: String::new(), ..state.clone() };
                 journal.store_state(&unfinished)?;
-                self.report_caught_up(&mut lines).await?;
+                self.report_caught_up(lost_devices, &mut lines).await?;
             }
             // A device that has no journal may be newer than the restore.
             let is_news = match before.session.is_empty() {

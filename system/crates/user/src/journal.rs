@@ -7,6 +7,7 @@
 //! | `deleted/ID` | what [undeletes](crate::deleted) an image |
 //! | `checkpoint` | the latest [`Checkpoint`] of the directory that this device has seen |
 //! | `checkpoint.change` | the first one after its last change |
+//! | `devices` | the user's other devices, as far as this one has seen them |
 //! | `state` | the restores that were dealt with |
 
 use std::{
@@ -18,7 +19,7 @@ use std::{
     time::SystemTime,
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use veil_directory::{
     Change, Withdraw,
     extension::{
@@ -221,6 +222,21 @@ impl Journal {
 
     pub(crate) fn store_state(&self, state: &State) -> Result<(), FileError> {
         write(&self.folder.join("state"), state)
+    }
+
+    pub(crate) fn change_devices<S, T>(&self, change: impl FnOnce(&mut S) -> T) -> Result<T, FileError>
+    where
+        S: Default + Clone + PartialEq + Serialize + DeserializeOwned,
+    {
+        let path = self.folder.join("devices");
+        let before: S = serde_json::from_slice(&read(&path)?).unwrap_or_default();
+        let mut after = before.clone();
+        let result = change(&mut after);
+        if after != before {
+            self.create()?;
+            write(&path, &after)?;
+        }
+        Ok(result)
     }
 
     /// A new journal has nothing to repeat in this session.

@@ -169,3 +169,22 @@ fn a_group_gets_what_was_taken_back_from_everybody_even_after_a_restore() {
         done"#,
     );
 }
+
+#[test]
+fn photos_wait_for_a_device_that_is_newer_than_the_backup() {
+    let ended = with_a_cluster(
+        r#"opens() { as_operator $1 view $2.sealed.png -o - > /dev/null; }
+        restore() { stop; veil cluster restore backup.tar $1; start $1; as_operator $1 login dora; cy login cy; }
+        { cat photo.png; echo lake; } > lake.png; cy seal lake.png --for dora=2
+        veil cluster backup cluster -o backup.tar
+        veil join "$(cy pair)" --home laptop; veil revoke lake.sealed.png dora --home laptop
+        journal=cy/clusters/127.0.0.1/journal; cp -a $journal unseen; cy devices
+        restore seen; opens seen lake && exit 1
+        rm -r $journal; mv unseen $journal
+        restore new; cy login cy; opens new lake && exit 1
+        veil login cy --home laptop --timeout 60s; cy reopen
+        opens new photo; ! opens new lake"#,
+    );
+    assert_eq!(ended.err.matches("the backup lacks what you may have taken back on").count(), 3, "{ended:?}");
+    assert_eq!(ended.err.matches("the device that got your pairing code").count(), 2, "{ended:?}");
+}

@@ -6,6 +6,7 @@ use veil_directory::extension::{
     device::{Account, DeviceId, Devices, ListedDevice},
     lock_out::LockOut,
 };
+use veil_env::os_error::with_causes;
 use veil_types::UserName;
 
 use crate::{
@@ -111,7 +112,11 @@ impl LoggedIn {
         };
         let session = self.session.token.id();
         let own = account.devices.iter().find(|device| device.sessions.contains(&session));
-        Ok(DeviceList { own: own.map_or(session, |device| device.id), account })
+        let list = DeviceList { own: own.map_or(session, |device| device.id), account };
+        if let Err(error) = self.remember_devices(&list) {
+            veil_env::warn!("a restore may not wait for your other devices: {}", with_causes(&error));
+        }
+        Ok(list)
     }
 
     /// Replaces the key, and removes the password, the recovery code, and the devices that the plan does not keep.

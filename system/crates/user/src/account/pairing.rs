@@ -145,6 +145,8 @@ impl LoggedIn {
         self.client.log_in(self.user.clone(), &Credential::Key(key), &session).timeout(self.timeout).await?;
         device.enrol(&self.user, &self.session.token).await?;
         device.link(&code).await?;
+        // This remembers the code, for this device may not get to see the new one before a restore.
+        self.devices().await?;
         Ok(code)
     }
 

@@ -20,8 +20,21 @@ impl LoggedIn {
         Ok(self.awaited_devices().await?.is_some())
     }
 
-    /// Tells the cluster that this device has caught up, and adds to `lines` what the user must be told.
-    pub(super) async fn report_caught_up(&self, lines: &mut Vec<String>) -> Result<(), UserError> {
+    /// Tells the cluster that this device has caught up, and adds to `lines` what the user must be told. It waits in
+    /// place of the `lost` devices, which the cluster does not know of.
+    pub(super) async fn report_caught_up(
+        &self,
+        lost: Vec<String>,
+        lines: &mut Vec<String>,
+    ) -> Result<(), UserError> {
+        if !lost.is_empty() {
+            lines.push(format!(
+                "your shared photos stay closed, because the backup lacks what you may have taken back on: {}. Log in \
+                 there, and then open them with `veil reopen`",
+                lost.join(", ")
+            ));
+            return Ok(());
+        }
         self.release(Some(self.session.token.id()), lines).await?;
         if let Some(awaited) = self.awaited_devices().await? {
             let names = awaited
