@@ -24,7 +24,11 @@ impl Execute for RaiseClusterVersion {
         if (4..6).contains(&directory.cluster_version) && self.to >= 6 {
             directory.assume_deletions();
         }
+        let begins_to_hold = directory.cluster_version < 6 && self.to >= 6;
         directory.cluster_version = directory.cluster_version.max(self.to);
+        if begins_to_hold {
+            directory.hold_unfinished_load();
+        }
         Ok(Effect::Done)
     }
 }

@@ -171,6 +171,7 @@ impl Directory {
         if self.index.withdrawn.contains_key(&id) {
             return Err(Flaw::Malformed("it was withdrawn a moment ago"));
         }
+        self.hold_while_loading(&owner);
         let about = About { title: record.title, description: record.description };
         about.check()?;
         let image = Image {

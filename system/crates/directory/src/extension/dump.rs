@@ -152,6 +152,9 @@ impl Directory {
                     self.loading().filter(|it| it.taken_ms == restored.taken_ms || restored.at_ms == 0)
                 {
                     self.restores.remove(&loading);
+                    if restored.at_ms != 0 {
+                        self.end_load();
+                    }
                 }
                 self.restores.insert(restored).is_none()
             }
@@ -293,11 +296,16 @@ impl Question for Restores {
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
         // A device would take the images that are still to come for lost or withdrawn.
         if directory.loading().is_some() {
-            let reason = "the operator has not finished `veil directory load`".to_owned();
-            return Err(Refusal::BadRecord { record: "request".to_owned(), reason }.into());
+            return Err(unfinished_load().into());
         }
         Ok(directory.restores.iter().rev().take(MAX_RECORDS).copied().collect())
     }
+}
+
+/// The refusal of [`Restores`] while a dump is being loaded.
+pub fn unfinished_load() -> Refusal {
+    let reason = "the operator has not finished `veil directory load`".to_owned();
+    Refusal::BadRecord { record: "request".to_owned(), reason }
 }
 
 /// All that a dump contains.

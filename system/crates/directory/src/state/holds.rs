@@ -1,7 +1,7 @@
 //! The grants that stay closed after a restore, until their owner's devices have repeated what it has lost.
 
 use imbl::OrdSet;
-use veil_types::{ImageId, UserName};
+use veil_types::{ImageId, RequestId, UserName};
 
 use super::Directory;
 use crate::{
@@ -18,7 +18,39 @@ pub(crate) struct Hold {
     pub(crate) renewed: OrdSet<(ImageId, Grantee)>,
 }
 
+/// What a hold awaits while a dump is being loaded. No device has this id.
+const END_OF_LOAD: DeviceId = DeviceId::BOUNDS.0;
+
 impl Directory {
+    /// Holds an owner's grants until the dump that is being loaded is complete.
+    pub(crate) fn hold_while_loading(&mut self, owner: &UserName) {
+        if self.cluster_version >= 6 && self.loading().is_some() {
+            self.holds
+                .entry(owner.clone())
+                .or_insert_with(|| Hold { awaited: vec![END_OF_LOAD], renewed: OrdSet::new() });
+        }
+    }
+
+    /// Holds the images of a load that an earlier version has not finished, but not those that were sealed since.
+    pub(crate) fn hold_unfinished_load(&mut self) {
+        let Some(Restored { taken_ms, .. }) = self.loading() else { return };
+        // By id, so the older ones come first.
+        for (id, image) in self.images.clone() {
+            match RequestId(id.0).unix_ms() <= taken_ms {
+                true => self.hold_while_loading(&image.owner),
+                false => {
+                    image.all_grants().for_each(|(grantee, _)| self.renew_grant(&image.owner, id, grantee))
+                }
+            }
+        }
+    }
+
+    /// Ends the holds that have only waited for the load.
+    pub(crate) fn end_load(&mut self) {
+        self.holds =
+            self.holds.clone().into_iter().filter(|(_, hold)| hold.awaited != [END_OF_LOAD]).collect();
+    }
+
     /// Holds all grants that have views left.
     pub(crate) fn hold_views(&mut self) {
         let shared = self.images.values().filter(|image| image.all_grants().any(|(_, grant)| grant.left > 0));
@@ -46,10 +78,9 @@ impl Directory {
         grantees.find(|grantee| !self.is_held(&image.owner, id, grantee.clone()))
     }
 
-    /// Whether a grant is held. While a dump is being loaded, all are.
+    /// Whether a grant is held.
     pub(crate) fn is_held(&self, owner: &UserName, image: ImageId, grantee: Grantee) -> bool {
-        (self.cluster_version >= 6 && self.loading().is_some())
-            || self.holds.get(owner).is_some_and(|hold| !hold.renewed.contains(&(image, grantee)))
+        self.holds.get(owner).is_some_and(|hold| !hold.renewed.contains(&(image, grantee)))
     }
 
     /// Notes that the owner has made a grant, which outweighs any revocation that was lost.

@@ -8,7 +8,7 @@ use super::{
 use crate::extension::{
     access::Closures,
     album::{EndGrants, Grantee, SetGrants, Share},
-    dump::RestoreExtensions,
+    dump::{ExtensionRecord, RestoreExtensions, Restored},
     hold::{HoldViews, OldViews, ReleaseViews, RepeatGrants},
     old_keys::{KeyUse, TRASH_MS},
     rollback::RevokeViews,
@@ -143,6 +143,36 @@ fn only_what_the_owner_grants_after_a_restore_opens_while_it_is_held() {
     fixture.does(grant("anna", image, "ben", 2)).unwrap();
     assert_eq!(opens(&mut fixture, image), [true, true, false]);
     fixture.extends(anna(), ReleaseViews { owner: name("anna"), session: None }).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true; 3]);
+}
+
+#[test]
+fn an_unfinished_load_holds_only_what_it_has_brought_until_the_owner_decides() {
+    let mark = |fixture: &mut Fixture, taken_ms, at_ms| {
+        let records = vec![ExtensionRecord::Restored(Restored { taken_ms, at_ms })];
+        fixture.extends(Actor::Operator, RestoreExtensions { records }).unwrap();
+    };
+    let upgraded = |dump_is_older: bool| {
+        let (mut fixture, image) = shared_at(5);
+        let taken_ms = RequestId(image.0).unix_ms() - u64::from(dump_is_older);
+        mark(&mut fixture, taken_ms, 0);
+        fixture.directory.apply(command(1, RaiseClusterVersion { to: 6 }.into())).unwrap();
+        (fixture, image, taken_ms)
+    };
+    let (mut fixture, image, _) = upgraded(true);
+    assert_eq!(opens(&mut fixture, image), [true; 3]);
+
+    let (mut fixture, image, _) = upgraded(false);
+    assert_eq!(opens(&mut fixture, image), [true, false, false]);
+    let newer = fixture.image("anna", &[("carl", 1)]);
+    assert_eq!(opens(&mut fixture, newer), [true, false, true]);
+    fixture.does(grant("anna", image, "ben", 2)).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true, true, false]);
+    fixture.extends(anna(), ReleaseViews { owner: name("anna"), session: None }).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true; 3]);
+
+    let (mut fixture, image, taken_ms) = upgraded(false);
+    mark(&mut fixture, taken_ms, NOW + 1_000);
     assert_eq!(opens(&mut fixture, image), [true; 3]);
 }
 

@@ -2,7 +2,10 @@
 
 use veil_client::ClientError;
 use veil_crypto::identity::SessionId;
-use veil_directory::extension::hold::{AwaitedDevices, ReleaseViews};
+use veil_directory::extension::{
+    dump::unfinished_load,
+    hold::{AwaitedDevices, ReleaseViews},
+};
 
 use crate::{LoggedIn, UserError};
 
@@ -55,7 +58,11 @@ impl LoggedIn {
     /// If this device cannot catch up, or the cluster refuses or does not answer.
     pub async fn reopen(&self) -> Result<(), UserError> {
         if self.journal().is_check_due() {
-            self.catch_up().await?;
+            match self.catch_up().await {
+                // The operator may never finish it.
+                Err(UserError::Client(ClientError::Refused(refusal))) if refusal == unfinished_load() => {}
+                caught_up => drop(caught_up?),
+            }
         }
         match self.is_held().await? {
             true => self.release(None, &mut Vec::new()).await,
