@@ -43,12 +43,23 @@ fn records(config: &NodeConfig) -> impl Iterator<Item = PathBuf> {
 /// # Errors
 /// If no record can be written.
 pub fn record_founding(config: &NodeConfig) -> Result<(), FileError> {
-    let write = |path: &Path| match path.exists() {
-        true => Ok(()),
-        false => secret::replace(path, TEXT, secret::PUBLIC),
-    };
     let written = records(config).filter(|_| config.bootstrap).map(|path| write(&path));
     written.reduce(Result::or).unwrap_or(Ok(()))
+}
+
+/// Records the founding beside a copy of the founder's key file.
+///
+/// # Errors
+/// If the record cannot be written.
+pub fn record_founding_beside(cluster_key: &Path) -> Result<(), FileError> {
+    write(&cluster_key.with_extension("founded"))
+}
+
+fn write(path: &Path) -> Result<(), FileError> {
+    match path.exists() {
+        true => Ok(()),
+        false => secret::replace(path, TEXT, secret::PUBLIC),
+    }
 }
 
 /// Records the founding as soon as the cluster has a leader.

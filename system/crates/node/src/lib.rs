@@ -38,7 +38,7 @@ use self::{coordinator::health, limits::quotas};
 
 pub use self::{
     environment::Environment,
-    founding::{LISTENING, record_founding},
+    founding::{LISTENING, record_founding, record_founding_beside},
     keys::{KeysRefused, SharedKeys},
     process::{ProcessError, run, run_held, run_published},
     version_text::version_text,

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_config::NodeConfig;
 use veil_crypto::identity::{AuthorityPem, ClusterKeys, Issued};
 use veil_env::files::{secret, text::read_toml};
 use veil_types::{Member, NodeId, text};
@@ -145,6 +146,16 @@ impl<'a> Handout<'a> {
         let paths = self.nodes()?.into_iter().map(|id| (id, self.node(id).join(CONFIG)));
         let paths = paths.filter(|(_, path)| path.exists());
         paths.map(|(id, path)| Ok((id, read_toml(&path, u64::MAX).with_context(|| shown(&path))?))).collect()
+    }
+
+    /// Keeps a new copy of the founder's folder, if that is here, from founding a second cluster.
+    pub(super) fn record_founding(&self) -> anyhow::Result<()> {
+        for folder in self.nodes()?.into_iter().map(|id| self.node(id)) {
+            if NodeConfig::load(&folder.join(CONFIG)).is_ok_and(|config| config.bootstrap) {
+                veil_node::record_founding_beside(&folder.join(CLUSTER_KEY))?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn has_operator(&self) -> bool {

@@ -279,6 +279,7 @@ fn add_node(AddNodeArgs { folder, id, host, made }: &AddNodeArgs) -> anyhow::Res
     let keys = handout.cluster_keys()?.to_text();
     let issued = issue(&authority, CertificateRole::Node(*id), made.validity())?;
     handout.ensure_free([*id], false)?;
+    handout.record_founding()?;
     let authority = authority.to_pem().certificate;
     let path = handout.make_node((*id, &node.config(&[], *id).text()), &issued, &authority, &keys)?;
     let Member { client, cluster, .. } = &node.member;

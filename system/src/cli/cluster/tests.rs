@@ -94,7 +94,10 @@ fn one_more_node_gets_a_folder_and_no_founding_members() {
         let host = host.map(str::to_owned);
         add_node(&AddNodeArgs { folder: folder.to_owned(), id, host, made: made_args() })
     };
+    let founded = || [1, 2, 3, 4].map(|id| folder.join(format!("n{id}/cluster.founded")).exists());
+    assert_eq!(founded(), [false; 4]);
     add(4, Some("n4.example")).unwrap();
+    assert_eq!(founded(), [true, false, false, false]);
     let config = config(folder, 4);
     assert!(!config.bootstrap && config.members.is_empty());
     assert_eq!(config.listen.cluster, "0.0.0.0:7201");

@@ -72,7 +72,11 @@ enum Trouble {
     Store(#[from] StoreError),
     #[error(transparent)]
     Tail(#[from] TailError),
-    #[error("it contains no cluster")]
+    #[error(
+        "it contains no cluster. The node with `bootstrap = true` founds none while cluster.founded lies beside its \
+         cluster.key or in its data folder. If the whole cluster is lost, restore a backup, or delete both files and \
+         restart that node to found an empty one"
+    )]
     NoCluster,
     #[error("table veil_format: {0}")]
     Version(UnreadableVersion),
