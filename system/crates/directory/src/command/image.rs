@@ -63,7 +63,10 @@ impl Execute for Withdraw {
         directory.work.touch(1 + image.grants.len() + image.group_grants.len());
         directory.forget_views(id, &owner);
         directory.index.remove_image(id, &image);
+        let barred = if directory.bars_users() { directory.revoked_users(id) } else { Vec::new() };
         directory.forget_past(id, &image);
+        directory.keep_bars(id, barred);
+        directory.expire_bars();
         directory.note_deletion(image.key.under);
         directory.keep_album_requests(&[(id, image.clone())]);
         // There may be many requests. Their users are notified as the requests are deleted.

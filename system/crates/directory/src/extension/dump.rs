@@ -187,10 +187,13 @@ impl Directory {
                 Grantee::User(user),
                 EndedGrant { ending: Some(Ending::Revoked), known: None },
             ) if self.cluster_version >= 6
-                && self.image(id).is_some_and(|image| image.grants.get(&user).is_none()) =>
+                && self.image(id).is_none_or(|image| image.grants.get(&user).is_none()) =>
             {
                 let is_new = !self.is_revoked(id, &user);
                 self.end_grant(id, Grantee::User(self.known_name(&user)?), Ending::Revoked);
+                if is_new && self.image(id).is_none() {
+                    self.date_bars(id, self.clock_ms);
+                }
                 is_new
             }
             ExtensionRecord::EndedGrant(id, grantee, ended) => {

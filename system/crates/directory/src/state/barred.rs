@@ -5,13 +5,13 @@ use veil_types::{ImageId, UserName};
 use super::Directory;
 use crate::{
     Image, Refusal,
-    extension::album::Share,
+    extension::{album::Share, old_keys::TRASH_MS},
     model::ended_grant::{Ending, Grantee},
 };
 
 impl Directory {
     /// Whether the cluster version lets a revocation or a block outweigh grants.
-    fn bars_users(&self) -> bool {
+    pub(crate) fn bars_users(&self) -> bool {
         self.cluster_version >= 6
     }
 
@@ -43,6 +43,41 @@ impl Directory {
             _ => None,
         });
         revoked.collect()
+    }
+
+    /// Keeps the bars of an image that is deleted, for as long as it can be undeleted.
+    pub(crate) fn keep_bars(&mut self, id: ImageId, users: Vec<UserName>) {
+        for user in users {
+            self.work.touch(1);
+            self.end_grant(id, Grantee::User(user), Ending::Revoked);
+            self.date_bars(id, self.clock_ms);
+        }
+    }
+
+    pub(crate) fn date_bars(&mut self, id: ImageId, at_ms: u64) {
+        if let Some(earlier_ms) = self.deleted_with_bars.insert(id, at_ms) {
+            self.bars_by_age.remove(&(earlier_ms, id));
+        }
+        self.bars_by_age.insert((at_ms, id));
+    }
+
+    /// Forgets the bars of two images whose time is over, which is more than a deletion adds.
+    pub(crate) fn expire_bars(&mut self) {
+        let over = self
+            .bars_by_age
+            .iter()
+            .take(2)
+            .filter(|(at_ms, _)| at_ms.saturating_add(TRASH_MS) < self.clock_ms);
+        for (at_ms, id) in Vec::from_iter(over.copied()) {
+            self.bars_by_age.remove(&(at_ms, id));
+            self.deleted_with_bars.remove(&id);
+            if self.image(id).is_none() {
+                for user in self.revoked_users(id) {
+                    self.work.touch(1);
+                    self.ended_grants.remove(&(id, Grantee::User(user)));
+                }
+            }
+        }
     }
 
     /// Sets a share like [`set_share`](Self::set_share), but bars nobody who was not barred before.

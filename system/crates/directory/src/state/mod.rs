@@ -103,6 +103,10 @@ pub struct Directory {
     pub(crate) holds: OrdMap<UserName, holds::Hold>,
     /// When a photo under each key-encryption key was last deleted, milliseconds since the Unix epoch. It is in no dump.
     pub(crate) last_deletions: OrdMap<KeyNumber, u64>,
+    /// When each image that had bars was last deleted, or loaded from a dump, milliseconds since the Unix epoch.
+    pub(crate) deleted_with_bars: OrdMap<ImageId, u64>,
+    /// The same, the oldest first.
+    pub(crate) bars_by_age: OrdSet<(u64, ImageId)>,
     /// The ids of albums, by owner and name.
     pub(crate) albums: OrdMap<(UserName, String), AlbumId>,
     pub(crate) ended_grants: OrdMap<(ImageId, Grantee), EndedGrant>,
@@ -148,6 +152,8 @@ impl Default for Directory {
             backed_up: None,
             holds: OrdMap::new(),
             last_deletions: OrdMap::new(),
+            deleted_with_bars: OrdMap::new(),
+            bars_by_age: OrdSet::new(),
             albums: OrdMap::new(),
             ended_grants: OrdMap::new(),
             first_names: OrdMap::new(),

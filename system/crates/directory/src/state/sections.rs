@@ -175,6 +175,8 @@ sections! {
         |into, (owner, (image, grantee))| into.renew_grant(&owner, image, grantee);
     33 "last deletions": (KeyNumber, u64), |from| &from.last_deletions,
         |into, (key, at_ms)| into.last_deletions.insert(key, at_ms);
+    34 "deletions with bars": (ImageId, u64), |from| &from.deleted_with_bars,
+        |into, (id, at_ms)| into.date_bars(id, at_ms);
 }
 
 /// Whether a planted bug leaves this section out.

@@ -17,7 +17,7 @@ use crate::extension::{
 
 /// The sections of a snapshot that a restore does not bring back: sessions, whose they are, gaps, the last backup, holds, the times of deletions, and the deduplication cache. Any
 /// other section must survive, and `everything` must have an example of each, so new state fails here until it is dumped.
-const TRANSIENT: [u8; 9] = [4, 5, 13, 27, 29, 30, 31, 32, 33];
+const TRANSIENT: [u8; 10] = [4, 5, 13, 27, 29, 30, 31, 32, 33, 34];
 
 fn extensions(directory: &Directory) -> Vec<ExtensionRecord> {
     let mut records = Vec::new();

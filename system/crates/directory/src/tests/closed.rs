@@ -11,6 +11,7 @@ use crate::extension::{
     dump::{ExtensionRecord, RestoreExtensions, Restored},
     hold::{HoldViews, OldViews, ReleaseViews, RepeatGrants},
     old_keys::{KeyUse, TRASH_MS},
+    recovery::{RecoveryRecords, Undelete},
     rollback::RevokeViews,
 };
 
@@ -105,6 +106,27 @@ fn a_member_is_revoked_from_a_photo_that_has_no_room_for_a_grant() {
     let closed = ask(&fixture, 1, NOW, Closures { owner: name("anna"), images: vec![image] });
     assert_eq!(closed.revoked, [(image, name("ben"))]);
     assert_bars_are_dumped(&fixture);
+}
+
+#[test]
+fn a_bar_outlasts_a_deletion_for_as_long_as_that_can_be_undone() {
+    let (mut fixture, image) = shared_at(6);
+    fixture.does(grant("anna", image, "ben", 0)).unwrap();
+    let records = RecoveryRecords { keeper: name("anna"), owner: name("anna"), images: vec![image] };
+    let (_, record) = ask(&fixture, 1, NOW, records).remove(0);
+    let receipt = record.open(&fixture.directory, &ClusterKeys::from_secret([1; 32]), &name("anna")).unwrap();
+    fixture.withdraws("anna", image).unwrap();
+    assert_bars_are_dumped(&fixture);
+    let mut later = fixture.directory.clone();
+    later.clock_ms += TRASH_MS + 1;
+    later.expire_bars();
+    assert!(later.ended_grants.is_empty() && later.deleted_with_bars.is_empty());
+
+    fixture.extends(anna(), Undelete { owner: name("anna"), record, receipt, since_ms: None }).unwrap();
+    fixture.grants_group("anna", image, "family", 9).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true, false, true]);
+    fixture.does(grant("anna", image, "ben", 1)).unwrap();
+    assert_eq!(opens(&mut fixture, image), [true; 3]);
 }
 
 #[test]

@@ -61,7 +61,7 @@ const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29, 30],
     &[
         1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28, 29, 30,
-        31, 32, 33,
+        31, 32, 33, 34,
     ],
 ];
 
@@ -105,7 +105,8 @@ fn everything_at(version: u16) -> Directory {
             .unwrap();
     }
     if version >= 6 {
-        let deleted = fixture.image("dora", &[]);
+        let deleted = fixture.image("dora", &[("anna", 1)]);
+        fixture.does(grant("dora", deleted, "anna", 0)).unwrap();
         fixture.withdraws("dora", deleted).unwrap();
         fixture.does(grant("anna", image, "dora", 1)).unwrap();
         fixture.extends(Actor::Operator, HoldViews).unwrap();
