@@ -253,6 +253,22 @@ impl Directory {
         Ok(Share { grantee, views, images: changed })
     }
 
+    /// Sets a share like [`set_share`](Self::set_share), but bars nobody who was not barred before.
+    pub(crate) fn end_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
+        let mut spared = share.images.clone();
+        spared.retain(|id| {
+            self.bars_users() && matches!(&share.grantee, Grantee::User(user) if !self.is_revoked(*id, user))
+        });
+        let changed = self.set_share(owner, share)?;
+        for id in spared.into_iter().filter(|_| changed.views == 0) {
+            match self.image(id).and_then(|image| image.grant_of(&changed.grantee)) {
+                Some(_) => self.end_grant(id, changed.grantee.clone(), Ending::Cleared),
+                None => self.forget_ending(owner, id, changed.grantee.clone()),
+            }
+        }
+        Ok(changed)
+    }
+
     /// Notifies the grantees of the last photos, and counts the notices about the others as dropped.
     fn announce(&mut self, owner: &UserName, shares: &[Share]) {
         let readers_of = |share: &Share| match &share.grantee {

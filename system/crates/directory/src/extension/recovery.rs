@@ -9,7 +9,7 @@ use veil_types::{
     codec::{self, untrusted},
 };
 
-use super::receipt::Receipt;
+use super::{album::Grantee, old_keys::TRASH_MS, receipt::Receipt};
 use crate::{
     Applied, Directory, MAX_RECORDS, Permission, UserRequest,
     command::Execute,
@@ -112,5 +112,26 @@ impl Execute for Undelete {
             Arc::make_mut(image).revision = self.since_ms.unwrap_or(u64::MAX).min(directory.clock_ms);
         }
         Ok(done)
+    }
+}
+
+impl Directory {
+    /// Forgets the bars of two images whose time is over, which is more than a deletion adds.
+    pub(crate) fn expire_bars(&mut self) {
+        let over = self
+            .bars_by_age
+            .iter()
+            .take(2)
+            .filter(|(at_ms, _)| at_ms.saturating_add(TRASH_MS) < self.clock_ms);
+        for (at_ms, id) in Vec::from_iter(over.copied()) {
+            self.bars_by_age.remove(&(at_ms, id));
+            self.deleted_with_bars.remove(&id);
+            if self.image(id).is_none() {
+                for user in self.revoked_users(id) {
+                    self.work.touch(1);
+                    self.ended_grants.remove(&(id, Grantee::User(user)));
+                }
+            }
+        }
     }
 }

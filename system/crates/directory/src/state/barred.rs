@@ -5,7 +5,6 @@ use veil_types::{ImageId, UserName};
 use super::Directory;
 use crate::{
     Image, Refusal,
-    extension::{album::Share, old_keys::TRASH_MS},
     model::ended_grant::{Ending, Grantee},
 };
 
@@ -59,41 +58,6 @@ impl Directory {
             self.bars_by_age.remove(&(earlier_ms, id));
         }
         self.bars_by_age.insert((at_ms, id));
-    }
-
-    /// Forgets the bars of two images whose time is over, which is more than a deletion adds.
-    pub(crate) fn expire_bars(&mut self) {
-        let over = self
-            .bars_by_age
-            .iter()
-            .take(2)
-            .filter(|(at_ms, _)| at_ms.saturating_add(TRASH_MS) < self.clock_ms);
-        for (at_ms, id) in Vec::from_iter(over.copied()) {
-            self.bars_by_age.remove(&(at_ms, id));
-            self.deleted_with_bars.remove(&id);
-            if self.image(id).is_none() {
-                for user in self.revoked_users(id) {
-                    self.work.touch(1);
-                    self.ended_grants.remove(&(id, Grantee::User(user)));
-                }
-            }
-        }
-    }
-
-    /// Sets a share like [`set_share`](Self::set_share), but bars nobody who was not barred before.
-    pub(crate) fn end_share(&mut self, owner: &UserName, share: Share) -> Result<Share, Refusal> {
-        let mut spared = share.images.clone();
-        spared.retain(|id| {
-            self.bars_users() && matches!(&share.grantee, Grantee::User(user) if !self.is_revoked(*id, user))
-        });
-        let changed = self.set_share(owner, share)?;
-        for id in spared.into_iter().filter(|_| changed.views == 0) {
-            match self.image(id).and_then(|image| image.grant_of(&changed.grantee)) {
-                Some(_) => self.end_grant(id, changed.grantee.clone(), Ending::Cleared),
-                None => self.forget_ending(owner, id, changed.grantee.clone()),
-            }
-        }
-        Ok(changed)
     }
 
     /// The views that a user can use, directly and through groups. `None` without any grant, or if they are blocked.
