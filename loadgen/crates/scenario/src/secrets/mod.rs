@@ -168,7 +168,7 @@ impl Secrets {
         match json {
             Json::Object(fields) => {
                 fields.iter().for_each(|(name, one)| {
-                    self.add_json(one, is_secret || self.names.holds(name, one.as_str().unwrap_or_default()))
+                    self.add_json(one, is_secret || self.names.holds(name, one.as_str().unwrap_or_default()));
                 });
             }
             Json::Array(list) => list.iter().for_each(|one| self.add_json(one, is_secret)),

@@ -49,7 +49,7 @@ impl Redactor {
         let part = text[range.clone()].to_owned();
         match Template::unescape(&part) {
             None if !self.names.contains(name) && is_ambiguous_name(name) => {
-                self.doubtful.extend([&part, " "])
+                self.doubtful.extend([&part, " "]);
             }
             None => {
                 self.sensitive.extend([&part, " "]);

@@ -39,7 +39,7 @@ impl Directory {
             match RequestId(id.0).unix_ms() <= taken_ms {
                 true => self.hold_while_loading(&image.owner),
                 false => {
-                    image.all_grants().for_each(|(grantee, _)| self.renew_grant(&image.owner, id, grantee))
+                    image.all_grants().for_each(|(grantee, _)| self.renew_grant(&image.owner, id, grantee));
                 }
             }
         }
