@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde::Serialize;
+use tokio::time::{Instant, sleep};
 use veil_client::{Client, ClientError};
 use veil_directory::{
     Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, RegistrationMode, RegistrationPolicy,
@@ -18,6 +19,9 @@ use veil_directory::{
     },
 };
 use veil_env::system_clock;
+
+/// How long a load waits for the nodes of a new cluster.
+const STARTING: Duration = Duration::from_secs(10);
 
 /// What was backed up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -213,12 +217,18 @@ pub async fn load_dump(
     let (portions, extensions) = dump.into_portions().map_err(LoadError::Inconsistent)?;
     let records = portions.iter().map(Vec::len).chain(extensions.iter().map(|one| one.records.len())).sum();
     let mut loaded = Loaded { records, restored: 0 };
-    if views != OldViews::Keep {
-        // This asks for the cluster version that holds views.
-        match client.query(KeyUse { number: in_use }).timeout(timeout).await {
-            Err(error) if error.needs_upgrade() => return Err(LoadError::CannotHold(error)),
-            needs => needs?,
-        };
+    // This asks for the cluster version that holds views. A new cluster has it only once all its nodes have started.
+    let deadline = Instant::now() + timeout.min(STARTING);
+    while let Err(error) = client.query(KeyUse { number: in_use }).timeout(timeout).await {
+        if !error.needs_upgrade() {
+            return Err(error.into());
+        } else if Instant::now() < deadline {
+            sleep(Duration::from_millis(100)).await;
+        } else if views == OldViews::Keep {
+            break;
+        } else {
+            return Err(LoadError::CannotHold(error));
+        }
     }
     let known = match client.query(DumpExtensions { after: None }).timeout(timeout).await {
         Err(error) if error.needs_upgrade() && extensions.is_empty() => Vec::new(),
