@@ -258,11 +258,11 @@ async fn a_quota_that_is_nearly_reached_is_in_the_metrics_and_the_status_until_i
 async fn every_metric_is_explained_and_in_the_manual() {
     let network = Pipes::default();
     let node = Running::start(&network, 1, 1).await;
-    // This value is not reported before the node knows its cluster, and therefore whose clocks count.
+    // These values are not reported before the node knows whose clocks count, and has measured its load.
     let told = async {
         loop {
             let (_, metrics) = ask(&network, 1, "GET", "/metrics").await;
-            if metrics.contains("veil_clock_offset_seconds") {
+            if metrics.contains("veil_clock_offset_seconds") && metrics.contains("veil_health_age_seconds{") {
                 return metrics;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
