@@ -75,7 +75,12 @@ fn a_power_cut_loses_what_a_container_or_a_service_has_not_synced() {
     }
 
     write("compose.override.yaml", "services: { app: { volumes: ['./root/store:/store'] } }");
-    let (code, output) = project.output(&["run", "scenario.toml", cut]);
+    for path in ["root/store", "root/store/initial"] {
+        std::os::unix::fs::chown(project.path().join(path), Some(1234), None).unwrap();
+    }
+    project.run(&[cut]).is_consistent("cas-register: linearizable");
+    assert_eq!(fs::read_dir(project.path().join("root/store")).unwrap().count(), 1, "the run has a copy");
+    let (code, output) = project.output(&["run", "scenario.toml", cut, "--set=node.external='shared'"]);
     assert!(code == 2 && output.contains("/store is your own data"), "{output}");
     // This fails if a container is left.
     let removed =
