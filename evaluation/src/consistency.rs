@@ -30,18 +30,13 @@
 //! A [`History`] is built from [`Event`]s, or [`read`] from a file. [`checker::check`] judges it against a
 //! [`checker::Model`]. Each [`Anomaly`] has a counter-example, as text and as a drawing. A [`Writer`] writes events for
 //! other tools.
-//!
-//! [`Model`], [`Isolation`] and [`Options`] outside of [`checker`] are exhaustive, so they and their [`check`] are
-//! limited to six models and six levels.
 
 pub use evaluation_consistency::{
-    Analysis, Anomaly, CheckError, Dependency, Edge, Event, History, HistoryError, MAX_DEPTH,
-    MAX_ENTRY_BYTES, MAX_FILE_BYTES, Operation, ReadError, Type, UnknownName, Validity, Writer, read, wgl,
+    Analysis, Anomaly, CheckError, Dependency, Edge, Event, History, HistoryError, Operation, ReadError,
+    Type, UnknownName, Validity, Writer, read,
 };
 
-pub use crate::compat::consistency::{Isolation, Model, Options, check};
-
-/// Every model, isolation level and option.
+/// Models, isolation levels and options, and the function that applies them.
 pub mod checker {
     pub use evaluation_consistency::{Isolation, Model, Options, check};
 }

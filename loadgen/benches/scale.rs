@@ -16,20 +16,20 @@ use std::{
 use anyhow::Context;
 use clap::{Args, Parser};
 use futures_util::{StreamExt, stream};
-use loadgen::cluster::{
-    Cluster, LinkNeeds, NodeControl, NodeLimits, ProcessCluster, StartOptions,
-    child::{self, NodeCommand},
-};
+use loadgen_cli::node::{self as child, NodeCommand};
+use loadgen_cluster::{Cluster, LinkNeeds, NodeControl, NodeLimits};
+use loadgen_veil::{ProcessCluster, StartOptions};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use veil::{
-    client::Client,
-    directory::{GrantRecord, Hex, ImageRecord, Record, Restore, UserRecord},
+use veil_client::Client;
+use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, FIRST_KEY, KeyRing, PublicKey},
-    node::{RaftConfig, SealingConfig},
-    types::{ContentKey, ImageId, Media, UserName},
-    wire::client::NodeStatus,
 };
+use veil_directory::{GrantRecord, Hex, ImageRecord, Record, Restore, UserRecord};
+use veil_node::{RaftConfig, SealingConfig};
+use veil_types::{ImageId, Media, UserName};
+use veil_wire::client::NodeStatus;
 
 /// Grants of an image.
 const GRANTS: u32 = 3;

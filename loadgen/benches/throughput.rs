@@ -14,22 +14,17 @@ use std::{
 use anyhow::Context;
 use clap::{Parser, ValueEnum};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use loadgen::{
-    cluster::{
-        Cluster, LinkNeeds, NodeLimits, ProcessCluster, StartOptions,
-        child::{self, NodeCommand},
-    },
-    photos::Photos,
-};
+use loadgen_cli::node::{self as child, NodeCommand};
+use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
+use loadgen_photos::Photos;
+use loadgen_veil::{ProcessCluster, StartOptions};
 use serde::Serialize;
-use veil::{
-    client::{Client, Credential, NewSession},
-    directory::Describe,
-    identity::KeyPair,
-    node::{RaftConfig, SealingConfig},
-    types::{ImageId, UserName},
-    wire::client::StageTimes,
-};
+use veil_client::{Client, Credential, NewSession};
+use veil_crypto::identity::KeyPair;
+use veil_directory::Describe;
+use veil_node::{RaftConfig, SealingConfig};
+use veil_types::{ImageId, UserName};
+use veil_wire::client::StageTimes;
 
 /// The size of the value that is written or read, bytes.
 const VALUE: usize = 100;

@@ -7,10 +7,10 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     veil_env::prepare_process();
-    match loadgen::say::parse::<loadgen::cli::Cli>() {
+    match loadgen_console::parse::<loadgen_cli::Cli>() {
         Ok(cli) => {
-            loadgen::say::init(cli.verbosity);
-            loadgen::cli::main(cli)
+            loadgen_console::init(cli.verbosity);
+            loadgen_cli::main(cli)
         }
         Err(code) => code,
     }

@@ -1,6 +1,8 @@
 //! The load of a day begins as soon as that of a second: nothing of it is drawn before it is due.
 
-use loadgen::{pool::Part, scenario::Scenario, workload::Plan};
+use loadgen_cluster::pool::Part;
+use loadgen_scenario::Scenario;
+use loadgen_workload::Plan;
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]

@@ -16,13 +16,11 @@ use std::{
 };
 
 use redb::{Database, StorageBackend, TableDefinition};
-use veil::{
-    consensus::{
-        DiskId,
-        raft::{Journal, LogRecord, SEGMENT},
-    },
-    env::disk::{Disk, Folder, SegmentFile, Segments},
+use veil_consensus::{
+    DiskId,
+    raft::{Journal, LogRecord, SEGMENT},
 };
+use veil_env::disk::{Disk, Folder, SegmentFile, Segments};
 
 const ENTRY: [u8; 300] = [0x5a; 300];
 /// Duration of each turn.

@@ -20,12 +20,13 @@ use stego::{
     png,
 };
 
-use veil::{
+use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, PublicKey},
     seal::{Original, Scratch, SealedFile, SignedBlock, Subject, seal_image},
-    types::{ContentKey, ImageId, UserName},
-    user::{Reading, SealedCopy},
 };
+use veil_types::{ImageId, UserName};
+use veil_user::{Reading, SealedCopy};
 
 /// Size of the photo in the documented figures, bytes.
 const PHOTO: usize = 46_000;

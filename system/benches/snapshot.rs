@@ -12,14 +12,11 @@ use std::{
 
 use clap::Parser;
 use serde::Serialize;
-use veil::{
-    codec,
-    directory::{
-        Action, Actor, Command, Directory, Export, GrantRecord, Hex, ImageRecord, Import, Record, Restore,
-        UserRecord,
-    },
-    types::{ImageId, Media, RequestId, UserName},
+use veil_directory::{
+    Action, Actor, Command, Directory, Export, GrantRecord, Hex, ImageRecord, Import, Record, Restore,
+    UserRecord,
 };
+use veil_types::{ImageId, Media, RequestId, UserName, codec};
 
 /// Grants per image.
 const GRANTS: u32 = 3;

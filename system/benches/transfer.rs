@@ -36,16 +36,17 @@ use tokio::{
     runtime::Runtime,
 };
 
-use veil::{
-    env::network::BoxedStream,
+use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, KeyPair, PublicKey},
-    peer::transfer::{
-        Connection, Fetching, HashCache, Holding, Holdings, Serving, Source, SourceError, TransferRefusal,
-        Wanted, accept, connect, fetch, serve,
-    },
     seal::{Scratch, SignedBlock, Subject, seal_image},
-    types::{ContentKey, ImageId, Media},
 };
+use veil_env::network::BoxedStream;
+use veil_peer::transfer::{
+    Connection, Fetching, HashCache, Holding, Holdings, Serving, Source, SourceError, TransferRefusal,
+    Wanted, accept, connect, fetch, serve,
+};
+use veil_types::{ImageId, Media};
 
 // The same allocator as in the executables.
 #[global_allocator]

@@ -1,11 +1,13 @@
 //! The `veil` program.
 
+mod cli;
+
 use std::process::ExitCode;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    veil::env::prepare_process();
-    veil::cli::main(std::env::args_os())
+    veil_env::prepare_process();
+    cli::main(std::env::args_os())
 }

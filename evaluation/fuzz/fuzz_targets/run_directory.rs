@@ -8,14 +8,11 @@ mod small;
 
 use std::{path::Path, sync::LazyLock};
 
-use evaluation::{
-    assessment::assess,
-    figure,
-    report::{summary::Summary, terminal},
-    run::RunDirectory,
-};
+use evaluation_analysis::assessment::assess;
+use evaluation_report::{figure, summary::Summary, terminal};
+use evaluation_run::RunDirectory;
 use libfuzzer_sys::fuzz_target;
-use loadgen::record::file;
+use loadgen_record::file;
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]

@@ -10,7 +10,7 @@ use fantoccini::{
     elements::Element,
     wd::TimeoutConfiguration,
 };
-use loadgen::record::{Call, HistoryRecord, Outcome, Reply};
+use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use serde_json::{Value, json};
 use test_support::browser::{Driver, FIND, axe, text, until_true};
 

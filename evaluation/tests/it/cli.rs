@@ -5,7 +5,7 @@ use std::{
     process::{Command, Output},
 };
 
-use loadgen::record::{
+use loadgen_record::{
     Call, Event, EventKind, HistoryRecord, HistoryWriter, Machine, Manifest, Outcome, Reply, file,
     write_events,
 };

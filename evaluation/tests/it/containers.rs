@@ -167,7 +167,7 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
         assert!(text.contains(part), "{part} is not in {summary:#}");
     }
     let run = std::fs::read_dir(whole.path().join(REPORTS)).unwrap().next().unwrap().unwrap().path();
-    let manifest = loadgen::record::Manifest::read(&run.join(loadgen::record::file::MANIFEST)).unwrap();
+    let manifest = loadgen_record::Manifest::read(&run.join(loadgen_record::file::MANIFEST)).unwrap();
     let bytes = manifest.containers.unwrap().image_bytes;
     // Only the executable, without its symbols, which are a third of it.
     let executable = std::fs::metadata(env!("CARGO_BIN_EXE_evaluation")).unwrap().len();

@@ -6,8 +6,9 @@ use std::{
     process::{Child, Command, Output, Stdio},
 };
 
-use loadgen::cluster::{Cluster as _, LinkNeeds, NodeLimits, ProcessCluster, StartOptions};
-use veil::node::{RaftConfig, SealingConfig};
+use loadgen_cluster::{Cluster as _, LinkNeeds, NodeLimits};
+use loadgen_veil::{ProcessCluster, StartOptions};
+use veil_node::{RaftConfig, SealingConfig};
 
 const FILE: &str = "again.toml";
 const SCENARIO: &str = r#"version = 1

@@ -7,10 +7,8 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use loadgen::{
-    record::{HistoryReader, HistoryRecord, LatencyLines, Manifest, file},
-    scenario::{OperationKind, OutcomeKind},
-};
+use loadgen_record::{HistoryReader, HistoryRecord, LatencyLines, Manifest, file};
+use loadgen_scenario::{OperationId, OutcomeKind};
 use rustix::process::Signal;
 use serde_json::Value;
 use test_support::processes::{processes, signal, wait_until};
@@ -57,11 +55,11 @@ fn run_folder(folder: &Path) -> Option<PathBuf> {
 #[derive(Debug, Default, PartialEq)]
 struct RecordedLoad {
     /// Number and kind of what belongs to the set-up.
-    set_up: BTreeSet<(u64, OperationKind)>,
+    set_up: BTreeSet<(u64, OperationId)>,
     /// Number, due time and kind of what was offered.
-    offered: BTreeSet<(u64, i64, OperationKind)>,
+    offered: BTreeSet<(u64, i64, OperationId)>,
     /// How many of the load ended so.
-    ended: BTreeMap<(OperationKind, OutcomeKind), u64>,
+    ended: BTreeMap<(OperationId, OutcomeKind), u64>,
 }
 
 fn recorded(run: &Path) -> RecordedLoad {
@@ -75,7 +73,8 @@ fn recorded(run: &Path) -> RecordedLoad {
             latest = record.at_ns();
         }
         let (op, due_ns, kind) = match record {
-            HistoryRecord::Invoke { op, due_ns, call, .. } => (op, due_ns, call.kind()),
+            HistoryRecord::Invoke { op, due_ns, call, .. } => (op, due_ns, call.kind().into()),
+            HistoryRecord::InvokeNamed { op, due_ns, call, .. } => (op, due_ns, call.kind),
             HistoryRecord::Shed { op, due_ns, kind } => (op, due_ns, kind),
             HistoryRecord::Complete { op, outcome, at_ns } => {
                 if at_ns >= 0 {
@@ -94,7 +93,7 @@ fn recorded(run: &Path) -> RecordedLoad {
 }
 
 /// How many operations the histograms hold.
-fn counted(run: &Path) -> BTreeMap<(OperationKind, OutcomeKind), u64> {
+fn counted(run: &Path) -> BTreeMap<(OperationId, OutcomeKind), u64> {
     let path = run.join(file::LATENCY);
     let bytes = std::fs::read(&path).unwrap();
     let (mut counted, mut seen) = (BTreeMap::new(), BTreeSet::new());

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use loadgen::record::{Manifest, file};
+use loadgen_record::{Manifest, file};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// How long something that has to come may take.

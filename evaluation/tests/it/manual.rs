@@ -1,6 +1,6 @@
 //! The generated pages of the manual.
 
-use evaluation::check::{invariants, promise};
+use evaluation_check::{invariants, promise};
 use loadgen_scenario::HistoryCheck;
 use test_support::manual::generated;
 

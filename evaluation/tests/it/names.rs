@@ -67,7 +67,7 @@ fn photos_of_any_name_are_sealed_and_a_folder_that_no_scenario_can_name_is_refus
     let root = tempfile::tempdir().unwrap();
     let photos = root.path().join("my: photos, -1");
     std::fs::create_dir(&photos).unwrap();
-    let photo = loadgen::photos::Photos::built_in(1).pick(0).bytes.clone();
+    let photo = loadgen_photos::Photos::built_in(1).pick(0).bytes.clone();
     std::fs::write(photos.join(name(b"-a:\xff b")), photo).unwrap();
     let text = format!("{SCENARIO}images = \"my: photos, -1\"\nmix = {{ seal = 1 }}\n");
     std::fs::write(root.path().join("s.toml"), &text).unwrap();

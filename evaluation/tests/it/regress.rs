@@ -6,7 +6,7 @@ use std::{
     process::{Command, Output},
 };
 
-use loadgen::record::{Manifest, file};
+use loadgen_record::{Manifest, file};
 
 const SCENARIO: &str = "
 version = 1

@@ -7,7 +7,7 @@ use std::{
     process::{Command, Output},
 };
 
-use loadgen::record::STAGES;
+use loadgen_record::STAGES;
 use serde_json::Value;
 
 use crate::printed::summary;

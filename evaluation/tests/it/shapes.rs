@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use loadgen::record::{Event, EventKind, HistoryReader, HistoryRecord, Manifest, file, read_events};
+use loadgen_record::{Event, EventKind, HistoryReader, HistoryRecord, Manifest, file, read_events};
 use serde_json::Value;
 
 /// A run that has ended: its exit code, its directory and its summary.

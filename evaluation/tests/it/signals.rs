@@ -8,7 +8,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use loadgen::record::{Operations, file};
+use loadgen_record::{Operations, file};
 use rustix::process::Signal;
 use serde_json::Value;
 use test_support::processes::{processes, signal, wait_until};
@@ -202,8 +202,12 @@ fn a_run_that_is_killed_is_reported_as_far_as_it_got() {
         wait_until("the machine is measured", || {
             has(file::MACHINE, "sync_median_ms") && has(file::MACHINE, "timer")
         });
-        let operations =
-            || Operations::open(&run.join(part).join(file::HISTORY)).into_iter().flatten().flatten();
+        let operations = || {
+            Operations::open(&run.join(part).join(file::HISTORY), Default::default())
+                .into_iter()
+                .flatten()
+                .flatten()
+        };
         wait_until("the load is recorded", || operations().any(|operation| !operation.is_setup()));
         child.kill().unwrap();
         child.wait().unwrap();

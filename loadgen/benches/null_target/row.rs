@@ -3,17 +3,14 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, ensure};
-use loadgen::{
-    access::Security,
-    generator::{InProcess, Task},
-    pool::Part,
-    record::{HistoryReader, HistoryRecord, Outcome, file},
-    run::Pool,
-};
+use loadgen_cluster::{access::Security, pool::Part};
+use loadgen_record::{HistoryReader, HistoryRecord, Outcome, file};
+use loadgen_run::Pool;
+use loadgen_workload::generator::{InProcess, Task};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
-use veil::env::network::Tcp;
+use veil_env::network::Tcp;
 
 use super::target::Target;
 
@@ -196,7 +193,10 @@ fn read(history: &Path, time: Duration) -> anyhow::Result<Found> {
     let mut due = std::collections::HashMap::new();
     for record in HistoryReader::open(history)? {
         match record? {
-            HistoryRecord::Invoke { op, due_ns, at_ns, .. } if measured.contains(&due_ns) => {
+            HistoryRecord::Invoke { op, due_ns, at_ns, .. }
+            | HistoryRecord::InvokeNamed { op, due_ns, at_ns, .. }
+                if measured.contains(&due_ns) =>
+            {
                 found.send_errors.push(at_ns - due_ns);
                 due.insert(op, due_ns);
             }
@@ -211,7 +211,8 @@ fn read(history: &Path, time: Duration) -> anyhow::Result<Found> {
                 }
             }
             HistoryRecord::Shed { due_ns, .. } if measured.contains(&due_ns) => found.shed += 1,
-            HistoryRecord::Invoke { .. } | HistoryRecord::Shed { .. } => {}
+            HistoryRecord::Invoke { .. } | HistoryRecord::InvokeNamed { .. } | HistoryRecord::Shed { .. } => {
+            }
         }
     }
     ensure!(due.is_empty(), "{} operations have no end in the history", due.len());

@@ -8,24 +8,23 @@ use std::{
 };
 
 use futures_util::{FutureExt, SinkExt, StreamExt, stream::FuturesUnordered};
-use loadgen::access::Security;
+use loadgen_cluster::access::Security;
 use serde::{Deserialize, Serialize};
-use veil::{
-    directory::{Login, Query},
-    env::{
-        Entropy, end_with_parent,
-        network::{Network, Tcp},
-        system_clock,
-    },
+use veil_crypto::{
+    ContentKey,
     identity::{Authority, CertificateRole, ClusterKeys, Issued, Validity},
-    types::{ContentKey, ImageId, Member},
-    wire::{
-        client::{
-            Answer, Asked, Change, Leadership, MemberRole, Reply, Request, ServiceError, WATCH_TIMEOUT_MS,
-        },
-        frame::{Envelope, FrameStream, Link, WireError, from_frame, handshake, to_frame},
-        tls::{AuthorityCertificate, Certificate, NodeTls, Tls},
-    },
+};
+use veil_directory::{Login, Query};
+use veil_env::{
+    Entropy, end_with_parent,
+    network::{Network, Tcp},
+    system_clock,
+};
+use veil_types::{ImageId, Member};
+use veil_wire::{
+    client::{Answer, Asked, Change, Leadership, MemberRole, Reply, Request, ServiceError, WATCH_TIMEOUT_MS},
+    frame::{Envelope, FrameStream, Link, WireError, from_frame, handshake, to_frame},
+    tls::{AuthorityCertificate, Certificate, NodeTls, Tls},
 };
 
 /// Longer than any run.

@@ -8,10 +8,12 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use loadgen::{record::file, scenario::Scenario};
+use loadgen_record::file;
+use loadgen_scenario::Scenario;
 use serde_json::Value;
 use test_support::processes::wait_until;
-use veil::{env::Entropy, identity::ClusterKeys};
+use veil_crypto::identity::ClusterKeys;
+use veil_env::Entropy;
 
 /// Runs `loadgen` in a folder. Gives the exit code, standard output and standard error.
 fn typed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {

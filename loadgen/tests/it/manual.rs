@@ -1,6 +1,6 @@
 //! The generated pages of the manual.
 
-use loadgen::fault::table::table;
+use loadgen_scenario::fault::table::table;
 use test_support::manual::{commands, generated};
 
 #[test]

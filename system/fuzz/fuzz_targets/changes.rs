@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use stego::{Cover, Raster};
 
-use veil::{identity::{ClusterKeys, PublicKey}, seal::{Scratch, Subject, seal_image}, types::{ContentKey, ImageId, Media}};
+use veil_crypto::{identity::{ClusterKeys, PublicKey}, seal::{Scratch, Subject, seal_image}, ContentKey};
+use veil_types::{ImageId, Media};
 
 /// The key it opens with.
 pub const KEY: [u8; 32] = [42; 32];

@@ -5,7 +5,9 @@
 use libfuzzer_sys::fuzz_target;
 use peak_alloc::PeakAlloc;
 use serde::{Serialize, de::DeserializeOwned};
-use veil::{consensus::raft::{ClusterAnswer, ClusterRequest}, wire::{client::{Answer, Asked}, frame::{Envelope, from_frame, to_frame}}, codec::untrusted::{GROWTH, ROOM}};
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_wire::{client::{Answer, Asked}, frame::{Envelope, from_frame, to_frame}};
+use veil_types::codec::untrusted::{GROWTH, ROOM};
 
 #[global_allocator]
 static ALLOCATED: PeakAlloc = PeakAlloc;

@@ -4,10 +4,7 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
-use veil::{
-    identity::ClusterKeys,
-    seal::{Lock, SignedBlock},
-};
+use veil_crypto::{identity::ClusterKeys, seal::{Lock, SignedBlock}};
 
 static CLUSTER: LazyLock<ClusterKeys> = LazyLock::new(|| ClusterKeys::from_secret([7; 32]));
 

@@ -6,7 +6,7 @@ mod changes;
 use libfuzzer_sys::fuzz_target;
 use stego::Cover;
 
-use veil::{seal::{SealedFile, check_hidden}, types::ContentKey};
+use veil_crypto::{seal::{SealedFile, check_hidden}, ContentKey};
 
 fuzz_target!(|data: &[u8]| {
     let changed = changes::changed(data);

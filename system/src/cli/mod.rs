@@ -3,7 +3,6 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
-#[doc(hidden)]
 pub mod cluster;
 mod deprecated;
 mod dev;
@@ -12,7 +11,6 @@ mod hiding;
 mod images;
 mod operator;
 mod peers;
-#[doc(hidden)]
 mod released;
 mod shell;
 mod terminal;
@@ -38,7 +36,6 @@ use veil_env::{
 use veil_types::ClusterName;
 
 // Releases had these, `cluster` and `run`.
-#[doc(hidden)]
 pub use self::{
     operator::{health, node},
     released::*,
@@ -250,7 +247,6 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
 }
 
 /// Runs a parsed command line. Exit codes are as in [`main`].
-#[doc(hidden)]
 pub fn run(cli: Cli) -> ExitCode {
     stderr::init(cli.verbosity);
     // These commands write files with secrets, which a signal must not leave incomplete, or files from others, for

@@ -4,14 +4,14 @@
 
 use proptest::{prelude::*, test_runner::TestRunner};
 use serde::de::DeserializeOwned;
-use veil::{
-    codec,
-    codec::untrusted::{GROWTH, ROOM},
-    consensus::raft::{ClusterAnswer, ClusterRequest},
-    wire::{
-        client::{Answer, Asked},
-        frame::{Envelope, from_frame},
-    },
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_types::codec::{
+    self,
+    untrusted::{GROWTH, ROOM},
+};
+use veil_wire::{
+    client::{Answer, Asked},
+    frame::{Envelope, from_frame},
 };
 
 use crate::{ALLOCATED, TURN};

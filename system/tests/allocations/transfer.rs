@@ -8,15 +8,16 @@ use futures_util::future::BoxFuture;
 use stego::Cover;
 use tokio::net::{TcpListener, TcpStream};
 
-use veil::{
+use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, KeyPair, PublicKey},
-    peer::transfer::{
-        Connection, Fetching, HashCache, Holding, Holdings, Serving, Source, SourceError, TransferRefusal,
-        Wanted, accept, connect, fetch, file_name, serve,
-    },
     seal::{Scratch, SignedBlock, Subject, seal_image},
-    types::{ContentKey, ImageId, Media},
 };
+use veil_peer::transfer::{
+    Connection, Fetching, HashCache, Holding, Holdings, Serving, Source, SourceError, TransferRefusal,
+    Wanted, accept, connect, fetch, file_name, serve,
+};
+use veil_types::{ImageId, Media};
 
 use crate::{ALLOCATED, TURN};
 

@@ -10,14 +10,12 @@ use std::{
 };
 
 use tokio::{net::TcpStream, time::Instant};
-use veil::{
-    alarm::Alarm,
-    client::Client,
-    env::{Entropy, disk::Memory, network::Pipes, system_clock},
-    identity::{Authority, CertificateRole, ClusterKeys, KeyPair, Validity},
-    node::{Environment, LimitsConfig, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys},
-    types::{Member, NodeId},
-};
+use veil_client::Client;
+use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, KeyPair, Validity};
+use veil_env::{Entropy, disk::Memory, network::Pipes, system_clock};
+use veil_node::{Environment, LimitsConfig, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys};
+use veil_types::{Member, NodeId};
+use veil_wire::alarm::Alarm;
 
 /// Time limit for a question to a single node.
 const TIMEOUT: Duration = Duration::from_secs(5);

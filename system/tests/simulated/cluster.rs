@@ -6,18 +6,16 @@ use tokio::{
     runtime::{Builder, Handle},
     time::{Instant, sleep, timeout},
 };
-use veil::{
-    client::{self, Client},
-    env::{
-        Entropy, UnixClock,
-        disk::{Crash, Memory, SlowDisk},
-        executor,
-        network::Pipes,
-    },
-    identity::ClusterKeys,
-    node::{Environment, Node, NodeConfig, SealingConfig, SharedKeys},
-    types::Member,
+use veil_client::{self as client, Client};
+use veil_crypto::identity::ClusterKeys;
+use veil_env::{
+    Entropy, UnixClock,
+    disk::{Crash, Memory, SlowDisk},
+    executor,
+    network::Pipes,
 };
+use veil_node::{Environment, Node, NodeConfig, SealingConfig, SharedKeys};
+use veil_types::Member;
 
 /// Time limit for a request.
 pub const TIMEOUT: Duration = Duration::from_secs(20);

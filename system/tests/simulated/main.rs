@@ -13,12 +13,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use veil::{
-    client::{Credential, NewSession},
-    identity::KeyPair,
-    seal::SealedFile,
-    types::UserName,
-};
+use veil_client::{Credential, NewSession};
+use veil_crypto::{identity::KeyPair, seal::SealedFile};
+use veil_types::UserName;
 
 use self::cluster::{Cluster, TIMEOUT};
 

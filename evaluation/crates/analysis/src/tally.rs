@@ -34,7 +34,6 @@ impl Tally {
     }
 
     /// Counts the operations of each kind.
-    #[doc(hidden)]
     pub fn by_kind(
         operations: impl Iterator<Item = Operation>,
         precision: Precision,
@@ -47,7 +46,6 @@ impl Tally {
     }
 
     /// The share of the operations that succeeded, however late; `None` if none was due.
-    #[doc(hidden)]
     pub fn success_rate(&self) -> Option<f64> {
         (self.offered > 0).then(|| self.ok as f64 / self.offered as f64)
     }

@@ -107,7 +107,6 @@ impl CheckReport {
     }
 
     /// What a failure of this check means, in a few words.
-    #[doc(hidden)]
     pub fn symptom(&self) -> &'static str {
         checker(self.check).symptom
     }

@@ -102,7 +102,6 @@ impl Writer {
     }
 
     /// Writes a step of the nemesis, in EDN or else in JSON. `time` is in nanoseconds.
-    #[doc(hidden)]
     pub fn write_nemesis(
         &mut self,
         out: &mut impl Write,

@@ -74,23 +74,22 @@ pub struct Drawing {
 }
 
 impl Drawing {
-    #[doc(hidden)]
+    /// An empty drawing.
     pub fn new() -> Self {
         Self { height: 0.0, shapes: Vec::new() }
     }
 
-    #[doc(hidden)]
+    /// Adds a filled rectangle.
     pub fn rect(&mut self, x0: f64, y0: f64, x1: f64, y1: f64, ink: Ink) {
         self.shapes.push(Shape::Rect([x0, y0, x1, y1], ink));
     }
 
-    #[doc(hidden)]
+    /// Adds a line through these points.
     pub fn line(&mut self, points: Vec<(f64, f64)>, width: f64, ink: Ink) {
         self.shapes.push(Shape::Line(points, width, ink));
     }
 
     /// A dashed line: `on` pixels drawn, `off` pixels left out.
-    #[doc(hidden)]
     pub fn dashes(&mut self, points: &[(f64, f64)], (on, off): (f64, f64), width: f64, ink: Ink) {
         let (mut left, mut drawing) = (on, true);
         let mut dash: Vec<(f64, f64)> = points.first().copied().into_iter().collect();
@@ -119,13 +118,12 @@ impl Drawing {
         }
     }
 
-    #[doc(hidden)]
+    /// Adds a filled circle.
     pub fn dot(&mut self, at: (f64, f64), radius: f64, ink: Ink) {
         self.shapes.push(Shape::Dot(at, radius, ink));
     }
 
     /// Adds a piece of a line between two gaps, or a dot if it has one point. Empties `piece`.
-    #[doc(hidden)]
     pub fn piece(&mut self, piece: &mut Vec<(f64, f64)>, width: f64, ink: Ink) {
         match piece.as_slice() {
             [] => {}
@@ -135,7 +133,7 @@ impl Drawing {
         piece.clear();
     }
 
-    #[doc(hidden)]
+    /// Adds a line of text.
     pub fn text(&mut self, mut text: Text) {
         // XML cannot contain control characters.
         text.text = escape::line(&text.text);
@@ -143,13 +141,11 @@ impl Drawing {
     }
 
     /// Adds a line of text in the usual size.
-    #[doc(hidden)]
     pub fn say(&mut self, text: impl Into<String>, (x, y): (f64, f64), anchor: Anchor, ink: Ink) {
         self.text(Text { text: text.into(), x, y, size: 12.0, bold: false, anchor, ink });
     }
 
     /// Adds a bold line of text.
-    #[doc(hidden)]
     pub fn head(&mut self, text: impl Into<String>, (x, y): (f64, f64), size: f64) {
         self.text(Text {
             text: text.into(),

@@ -122,6 +122,7 @@ impl NodeColumns {
 
 /// A node's log, as one cell of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum LogCell {
     /// The node has no log.
     None,

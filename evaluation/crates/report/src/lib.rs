@@ -7,7 +7,6 @@ mod cause;
 pub mod ci;
 pub mod csv;
 mod deprecated;
-#[doc(hidden)]
 pub mod environment;
 mod explorer;
 pub mod figure;
@@ -55,7 +54,6 @@ pub mod file {
     /// The report for scripts.
     pub const SUMMARY: &str = "summary.json";
     /// The main figures, one in each row.
-    #[doc(hidden)]
     pub const TABLE: &str = "summary.csv";
     /// The four figures of every fault.
     pub const FAILOVER: &str = "failover.csv";
@@ -66,7 +64,6 @@ pub mod file {
     /// The errors by operation and message.
     pub const ERRORS: &str = "errors.csv";
     /// The anomalies that the checks have found.
-    #[doc(hidden)]
     pub const ANOMALIES: &str = "anomalies.csv";
     /// PNG and SVG of every figure.
     pub const FIGURES: &str = "figures";

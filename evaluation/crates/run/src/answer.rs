@@ -25,6 +25,7 @@ pub enum Observed<'a> {
 
 /// The answer. [`loadgen_record::Reply`] describes the variants.
 #[derive(Debug, Clone, Copy, PartialEq)]
+#[expect(missing_docs, reason = "the recorded type has them")]
 pub enum Reply<'a> {
     Sealed {
         image: ImageId,

@@ -20,6 +20,7 @@ macro_rules! packed {
         /// A request: the same as a [`loadgen_record::Call`], without copies.
         #[derive(Debug, Clone, Copy)]
         #[allow(dead_code, reason = "checks do not look at every part of every call")]
+        #[allow(missing_docs, reason = "the recorded type has them")]
         pub enum Call<'a> {
             $($call { $user: &'a str, $($part: <$type as Part>::Unpacked<'a>),* },)*
         }

@@ -2,7 +2,6 @@
 //! module has what they have in common.
 
 pub use loadgen_record::text::line;
-#[doc(hidden)]
 pub use loadgen_record::text::short_line;
 use loadgen_record::text::{LEFT_OUT, is_formula};
 use veil_types::is_unprintable;

@@ -1,9 +1,7 @@
 //! The run directory, as types that are indexed once.
 
-#[doc(hidden)]
 mod answer;
 mod behind;
-#[doc(hidden)]
 mod call;
 mod deprecated;
 mod errors;
@@ -33,7 +31,6 @@ pub mod standard;
 
 pub mod totals;
 pub mod unusual;
-#[doc(hidden)]
 mod words;
 
 use std::{

@@ -122,15 +122,12 @@ pub struct StandardHistory {
     /// The nodes at which a final read has failed, each with an error; `None` if there were no final reads.
     pub unread: Option<BTreeMap<String, String>>,
     /// Whether any final read succeeded.
-    #[doc(hidden)]
     pub has_final_answer: bool,
     /// Whether the run is judged by the rules of an earlier release.
-    #[doc(hidden)]
     pub has_earlier_rules: bool,
     /// Why events are missing.
     pub flaw: Option<String>,
     /// What the check has found, so that a report need not repeat it.
-    #[doc(hidden)]
     pub anomalies: OnceLock<Vec<(Anomaly, Diagnosis)>>,
     pub(crate) processes: u64,
 }

@@ -1,11 +1,8 @@
 //! What earlier releases have stored still opens, and what their manuals showed still works.
-#![allow(deprecated, reason = "released names may be deprecated")]
 
 mod command_lines;
-mod program;
 mod recorded;
 mod runs;
-mod wrappers;
 
 /// Whether there is Python. If not, the test is skipped.
 fn has_python() -> bool {

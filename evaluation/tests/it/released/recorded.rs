@@ -17,8 +17,10 @@ use std::{
     process::{Command, Output},
 };
 
-use evaluation::{assessment::assess, report::summary_json, run::RunDirectory};
-use loadgen::scenario::Scenario;
+use evaluation_analysis::assessment::assess;
+use evaluation_report::summary_json;
+use evaluation_run::RunDirectory;
+use loadgen_scenario::Scenario;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::released::{copy, entries, name};

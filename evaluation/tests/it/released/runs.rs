@@ -7,8 +7,11 @@ use std::{
     process::{Command, Output},
 };
 
-use evaluation::{assessment::assess, report::summary_json, run::RunDirectory};
-use loadgen::{record::formats, scenario::ScenarioText};
+use evaluation_analysis::assessment::assess;
+use evaluation_report::summary_json;
+use evaluation_run::RunDirectory;
+use loadgen_record::formats;
+use loadgen_scenario::ScenarioText;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::released::{copy, entries, folder, name, releases};
@@ -158,7 +161,11 @@ fn the_scenarios_of_every_release_are_accepted() {
             fs::write(&path, text).unwrap();
             let experiment = ScenarioText::open(&path).and_then(|text| text.experiment(&[])).unwrap();
             for scenario in experiment.combinations.iter().map(|combination| &combination.scenario) {
-                scenario.pass.limits.iter().for_each(|limit| limit.check(&scenario.load).expect(file));
+                scenario
+                    .pass
+                    .limits
+                    .iter()
+                    .for_each(|limit| limit.check(&scenario.load, scenario.operation_names()).expect(file));
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use loadgen::record::{HistoryReader, HistoryRecord, Outcome, Reply, file};
+use loadgen_record::{HistoryReader, HistoryRecord, Outcome, Reply, file};
 
 use super::{check, run_with, summary};
 

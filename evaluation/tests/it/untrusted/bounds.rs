@@ -1,11 +1,9 @@
 //! Numbers that no run has: each is refused, by file, field, value and limit.
 
-use loadgen::{
-    cluster::NodeLimits,
-    record::{
-        Call, Counted, EventKind, GrantState, HistoryCount, HistoryRecord, ImageState, NodeReadback, Outcome,
-        Readback, Reply, file, write_events, write_node_samples, write_stage_samples,
-    },
+use loadgen_cluster::NodeLimits;
+use loadgen_record::{
+    Call, Counted, EventKind, GrantState, HistoryCount, HistoryRecord, ImageState, NodeReadback, Outcome,
+    Readback, Reply, file, write_events, write_node_samples, write_stage_samples,
 };
 
 use super::{
@@ -65,7 +63,7 @@ fn more_nodes_than_a_cluster_has_are_refused() {
 fn more_stages_than_a_figure_holds_are_refused() {
     let small = Small::new();
     let samples: Vec<_> = (0..20_000)
-        .map(|place| loadgen::record::StageSample { stage: format!("s{place}"), ..small::stage() })
+        .map(|place| loadgen_record::StageSample { stage: format!("s{place}"), ..small::stage() })
         .collect();
     write_stage_samples(&small.file(file::STAGES), &samples).unwrap();
     says(&refused(&small.path()), &["stages.csv", "rows", "limit"]);
@@ -92,7 +90,7 @@ fn more_events_than_a_run_can_have_are_refused() {
 #[test]
 fn what_a_node_holds_is_looked_at_once() {
     let image = |viewers: &[&str]| ImageState {
-        image: veil::types::ImageId(7),
+        image: veil_types::ImageId(7),
         owner: "anna".into(),
         digest: [1; 32],
         grants: viewers.iter().map(|v| GrantState { viewer: (*v).into(), left: 1, used: 0 }).collect(),
@@ -129,7 +127,7 @@ fn a_time_in_the_history_that_no_run_lasts_is_refused() {
                 vec![HistoryRecord::Shed {
                     op: 0,
                     due_ns: far,
-                    kind: loadgen::scenario::OperationKind::View,
+                    kind: loadgen_scenario::OperationKind::View.into(),
                 }],
                 "due_ns",
             ),
@@ -155,7 +153,7 @@ fn counts_that_overflow_are_refused() {
     let small = Small::new();
     let grant = GrantState { viewer: "ben".into(), left: 3, used: u64::MAX };
     let image = ImageState {
-        image: veil::types::ImageId(1),
+        image: veil_types::ImageId(1),
         owner: "anna".into(),
         digest: [0; 32],
         grants: vec![grant],

@@ -1,6 +1,6 @@
 //! Text of strangers is text in every format.
 
-use loadgen::record::file;
+use loadgen_record::file;
 
 use super::{report, small::Small};
 

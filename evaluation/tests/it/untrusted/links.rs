@@ -1,6 +1,6 @@
 //! Links, pipes and folders where files are expected.
 
-use loadgen::record::file;
+use loadgen_record::file;
 
 use super::{refused, report, small::Small};
 

@@ -2,16 +2,11 @@
 
 use std::path::Path;
 
-use evaluation::{
-    assessment::assess,
-    figure,
-    report::{self, summary::Summary, terminal},
-    run::RunDirectory,
-};
-use loadgen::{
-    record::{Call, EventKind, HistoryRecord, Outcome, Reply, file, write_events},
-    scenario::OperationKind,
-};
+use evaluation_analysis::assessment::assess;
+use evaluation_report::{self as report, figure, summary::Summary, terminal};
+use evaluation_run::RunDirectory;
+use loadgen_record::{Call, EventKind, HistoryRecord, Outcome, Reply, file, write_events};
+use loadgen_scenario::OperationKind;
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::small::{self, Small};
@@ -130,7 +125,7 @@ fn time() -> impl Strategy<Value = i64> {
 
 fn record() -> impl Strategy<Value = HistoryRecord> {
     let name = || select(vec!["anna".to_owned(), String::new(), "ben\u{1b}".to_owned()]);
-    let image = || (0u128..3).prop_map(veil::types::ImageId);
+    let image = || (0u128..3).prop_map(veil_types::ImageId);
     let call = prop_oneof![
         name().prop_map(|user| Call::Register { user }),
         name().prop_map(|user| Call::Discover { user }),
@@ -163,7 +158,7 @@ fn record() -> impl Strategy<Value = HistoryRecord> {
             HistoryRecord::Complete { op, at_ns, outcome }
         }),
         1 => (40u64..80, time(), select(OperationKind::ALL.to_vec()))
-            .prop_map(|(op, due_ns, kind)| HistoryRecord::Shed { op, due_ns, kind }),
+            .prop_map(|(op, due_ns, kind)| HistoryRecord::Shed { op, due_ns, kind: kind.into() }),
     ]
 }
 

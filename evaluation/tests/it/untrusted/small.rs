@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use loadgen::record::{
+use loadgen_record::{
     Call, Event, EventKind, HistoryRecord, HistoryWriter, Machine, Manifest, NodeManifest, NodeReadback,
     NodeSample, Outcome, Readback, Reply, StageSample, file, write_events, write_node_samples,
     write_stage_samples,

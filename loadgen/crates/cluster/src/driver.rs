@@ -68,19 +68,16 @@ pub trait LinkControl {
 
     /// Ends the connections between the ends of a link for good, whichever has opened them: with a reset, or so that
     /// nothing arrives. New ones work.
-    #[doc(hidden)]
     fn drop_connections(&self, _: DirectedLink, _is_reset: bool) -> DriverFuture<'_> {
         Box::pin(ready(Err(DriverError::new("this driver cannot drop connections"))))
     }
 
     /// What has happened to the system's own traffic on a link so far; `None` if the driver cannot count it.
-    #[doc(hidden)]
     fn traffic(&self, _: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
         Box::pin(ready(None))
     }
 
     /// How the ends of a link were seen to talk where faults have no effect, with the remedy.
-    #[doc(hidden)]
     fn bypass(&self, _: DirectedLink) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
     }
@@ -172,7 +169,6 @@ pub trait NodeStates: Send + Sync {
     fn state(&self, node: NodeId) -> BoxFuture<'_, Option<NodeState>>;
 
     /// Whether the terms are the system's own. Otherwise they only order the leaders, and are not recorded.
-    #[doc(hidden)]
     fn has_terms(&self) -> bool {
         true
     }
@@ -187,87 +183,73 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
 
     /// The containers that are not nodes, with their [numbers](crate::MemberKind::Service) and the names of their
     /// Compose services. They can be controlled like nodes, and have links.
-    #[doc(hidden)]
     fn services(&self) -> Vec<(NodeId, String)> {
         Vec::new()
     }
 
     /// Whether a service has exited, and will not be restarted.
-    #[doc(hidden)]
     fn has_exited(&self, _: NodeId) -> BoxFuture<'_, bool> {
         Box::pin(ready(false))
     }
 
     /// What keeps faults from single nodes or services.
-    #[doc(hidden)]
     fn missing_parts(&self) -> &[MissingPart] {
         &[]
     }
 
     /// How many processes a node has; `None` if the driver cannot tell.
-    #[doc(hidden)]
     fn processes(&self, _: NodeId) -> BoxFuture<'_, Option<usize>> {
         Box::pin(ready(None))
     }
 
     /// What faults have done to a node since the last call, apart from traffic, processes and CPU time. The run calls it
     /// after each injection and each heal, and attributes the result to that fault.
-    #[doc(hidden)]
     fn take_effects(&self, _: NodeId) -> BoxFuture<'_, Vec<Observation>> {
         Box::pin(ready(Vec::new()))
     }
 
     /// The file systems under the nodes' data folders, if they are mounted.
-    #[doc(hidden)]
     fn faulty_disks(&self) -> Option<&dyn FaultyDisks> {
         None
     }
 
     /// The calls between members, if they are observed.
-    #[doc(hidden)]
     fn calls(&self) -> Option<&dyn CallControl> {
         None
     }
 
     /// Whether a [stop](NodeControl::stop) in progress has sent its signal. A container engine can take seconds for that.
-    #[doc(hidden)]
     fn has_signalled(&self, _: NodeId) -> bool {
         true
     }
 
     /// The first step of a power cut: stops a node without waiting for its disk. Where the driver can, its links are
     /// silent until its restart.
-    #[doc(hidden)]
     fn halt(&self, node: NodeId) -> DriverFuture<'_> {
         self.pause(node)
     }
 
     /// If a node has exited unasked, marks it as down, and returns the end of its log.
-    #[doc(hidden)]
     fn reap(&self, _: NodeId) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
     }
 
     /// How members that exit are started again, if the driver can do that.
-    #[doc(hidden)]
     fn supervision(&self) -> Option<&dyn Supervision> {
         None
     }
 
     /// How commands run inside members, if these are containers.
-    #[doc(hidden)]
     fn exec(&self) -> Option<&dyn crate::exec::Exec> {
         None
     }
 
     /// The processes of a node on this machine.
-    #[doc(hidden)]
     fn pids(&self, _: NodeId) -> BoxFuture<'_, Vec<Pid>> {
         Box::pin(ready(Vec::new()))
     }
 
     /// The folders of this machine that hold a node's data.
-    #[doc(hidden)]
     fn data_folders(&self, _: NodeId) -> BoxFuture<'_, Vec<PathBuf>> {
         Box::pin(ready(Vec::new()))
     }
@@ -320,7 +302,6 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     }
 
     /// How another system than Veil is administered.
-    #[doc(hidden)]
     fn operator(&self) -> Option<Arc<dyn Operator>> {
         None
     }

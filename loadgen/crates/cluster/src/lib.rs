@@ -5,8 +5,6 @@
 pub mod access;
 pub mod compose;
 mod delegate;
-mod deprecated;
-#[doc(hidden)]
 pub mod disk;
 mod driver;
 pub mod error;

@@ -2,7 +2,6 @@
 
 pub mod reminders;
 pub mod signals;
-#[doc(hidden)]
 pub mod table;
 
 use std::{
@@ -12,7 +11,6 @@ use std::{
     sync::OnceLock,
 };
 
-#[doc(hidden)]
 pub use veil_env::stderr::{Held, hold};
 #[doc(inline)]
 pub use veil_env::stderr::{Verbosity, init, is_quiet};
@@ -40,7 +38,6 @@ type Listener = Box<dyn Fn(String) + Send + Sync>;
 static LISTENER: OnceLock<Listener> = OnceLock::new();
 
 /// Also passes each line of [`aside`] to `listener`, for a process whose standard error nobody sees. Only the first call counts.
-#[doc(hidden)]
 pub fn listen(listener: Listener) {
     LISTENER.get_or_init(|| listener);
 }
@@ -98,7 +95,6 @@ pub fn parse<T: clap::Parser>() -> Result<T, ExitCode> {
 }
 
 /// Like [`parse`], for a customised `command`. Also returns the raw matches.
-#[doc(hidden)]
 pub fn parse_with<T: clap::Parser>(command: clap::Command) -> Result<(T, clap::ArgMatches), ExitCode> {
     let matches = veil_env::arguments::parse(command, std::env::args_os());
     matches.and_then(|matches| Ok((T::from_arg_matches(&matches)?, matches))).map_err(|answer| {

@@ -22,7 +22,6 @@ pub enum Verdict {
 
 impl Verdict {
     /// A failure outweighs what is open.
-    #[doc(hidden)]
     pub fn of(has_failure: bool, is_open: bool) -> Self {
         match (has_failure, is_open) {
             (true, _) => Self::Fail,

@@ -48,7 +48,6 @@ pub struct HostConfig {
 }
 
 /// Serves until the process is ended.
-#[doc(hidden)]
 pub fn main(config: &Path) -> anyhow::Result<()> {
     let text = fs::read(config).with_context(|| config.display().to_string())?;
     let config: HostConfig = serde_json::from_slice(&text).with_context(|| config.display().to_string())?;

@@ -10,9 +10,7 @@
 
 pub mod child;
 mod holdings;
-#[doc(hidden)]
 pub mod identity;
-#[doc(hidden)]
 pub mod libraries;
 mod online;
 

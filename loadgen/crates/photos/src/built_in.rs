@@ -44,7 +44,6 @@ impl Photos {
     }
 
     /// The same scenes, all as JPEG files of this width and height.
-    #[doc(hidden)]
     pub fn of_size(seed: u64, (width, height): (u32, u32)) -> Self {
         Self::draw(seed, SET.map(|(_, _, detail, _)| (width, height, detail, Format::Jpeg)))
     }

@@ -88,46 +88,34 @@ pub mod file {
     /// What the nodes of a custom system answered after the last heal, in the format of [`HISTORY`].
     pub const FINAL_READS: &str = "final-reads.bin";
     /// The client process of each operation: [`super::clients::Clients`].
-    #[doc(hidden)]
     pub const CLIENTS: &str = "clients.bin";
     /// The folder with copies of the client and of other files that the scenario's commands name.
-    #[doc(hidden)]
     pub const SOURCES: &str = "sources";
     /// Latencies per second, operation and outcome, as an HdrHistogram log of version 2.
     pub const LATENCY: &str = "latency.hlog";
     /// Faults and changes of leader: [`super::Event`].
     pub const EVENTS: &str = "events.csv";
     /// What each fault did: [`super::evidence::EvidenceRow`].
-    #[doc(hidden)]
     pub const EVIDENCE: &str = "evidence.csv";
     /// What members did on a faulty disk: [`super::file_operations::FileOperationCount`].
-    #[doc(hidden)]
     pub const FILE_OPERATIONS: &str = "file-operations.csv";
     /// Measurements of each node per second: [`super::NodeSample`].
     pub const NODES: &str = "nodes.csv";
     /// When nodes stopped answering, or lost their leader.
-    #[doc(hidden)]
     pub const TRANSITIONS: &str = "transitions.csv";
     /// How many seals each node completed.
-    #[doc(hidden)]
     pub const COMPLETED_TASKS: &str = "completed-tasks.csv";
     /// The open files and disk use of each node per second: [`super::resources::ResourceSample`].
-    #[doc(hidden)]
     pub const RESOURCES: &str = "resources.csv";
     /// The HTTP responses by operation and status: [`super::statuses::StatusCount`].
-    #[doc(hidden)]
     pub const STATUSES: &str = "statuses.csv";
     /// The phases and bytes of HTTP requests: [`super::traffic::Timing`].
-    #[doc(hidden)]
     pub const TIMINGS: &str = "timings.csv";
     /// How often success rules applied: [`super::traffic::RuleMatches`].
-    #[doc(hidden)]
     pub const MATCHES: &str = "matches.csv";
     /// Each flow as one operation, in the format of [`HISTORY`].
-    #[doc(hidden)]
     pub const FLOWS: &str = "flows.bin";
     /// The same with their time on the clock.
-    #[doc(hidden)]
     pub const FLOW_DURATIONS: &str = "flow-durations.bin";
     /// How long writes spent in each stage: [`super::StageSample`].
     pub const STAGES: &str = "stages.csv";
@@ -177,12 +165,12 @@ pub enum RecordError {
 }
 
 impl RecordError {
-    #[doc(hidden)]
+    /// The file at `path` cannot be read or written.
     pub fn io(path: &std::path::Path, source: std::io::Error) -> Self {
         Self::Io { path: path.to_owned(), source }
     }
 
-    #[doc(hidden)]
+    /// The file at `path` has invalid content.
     pub fn malformed(path: &std::path::Path, reason: impl ToString) -> Self {
         Self::Malformed { path: path.to_owned(), reason: reason.to_string() }
     }

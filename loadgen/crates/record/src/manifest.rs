@@ -148,7 +148,6 @@ impl Manifest {
     pub const EXISTING: &str = "existing";
 
     /// Whether the run in this folder was recorded by a release with earlier rules for its verdict.
-    #[doc(hidden)]
     pub fn has_earlier_rules(run: &Path) -> bool {
         let read = |name| untrusted::read_text(&run.join(name), MAX_BYTES).ok();
         let text = read(file::MANIFEST).or_else(|| read(file::UNFINISHED));

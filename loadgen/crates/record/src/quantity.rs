@@ -29,7 +29,6 @@ pub fn thousands(value: u64) -> String {
 }
 
 /// A count with a noun whose plural is regular: `1 term`, `1,200 terms`.
-#[doc(hidden)]
 pub fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
 }
@@ -72,7 +71,6 @@ pub fn percent(part: f64) -> String {
 }
 
 /// A rate, with as many digits as matter: `0.25/s`, `9.5/s`, `4,000/s`.
-#[doc(hidden)]
 pub fn rate(per_s: f64) -> String {
     let digits = match per_s {
         100.0.. => return format!("{}/s", thousands(per_s.round() as u64)),

@@ -8,7 +8,6 @@ use crate::bounds::LATENCY_DIGITS;
 const FEW: usize = 1 << 12;
 
 /// How exactly latencies are kept.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Precision {
     /// Each of them is kept.
@@ -63,7 +62,6 @@ impl Latencies {
     }
 
     /// The lowest and the highest value that a quantile may have, ns. They only differ for a histogram.
-    #[doc(hidden)]
     pub fn quantile_bounds_ns(&self, q: f64) -> Option<(u64, u64)> {
         self.bounds_ns(nearest_rank(self.count(), q)?)
     }
@@ -102,7 +100,6 @@ impl Latencies {
 
     /// Each latency, or the upper bound of each bin, ascending, ns, with the number of operations that had it. Unlike
     /// [`Self::sorted_ns`], this is also right for a long run.
-    #[doc(hidden)]
     pub fn counts(&self) -> impl Iterator<Item = (u64, usize)> {
         self.sorted.iter().enumerate().map(|(bin, ns)| {
             let Some(bins) = &self.bins else { return (*ns, 1) };
@@ -112,7 +109,6 @@ impl Latencies {
 }
 
 /// Collects latencies.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct LatencyRecorder {
     precision: Precision,

@@ -17,13 +17,11 @@ pub struct ScenarioChange {
 
 impl ScenarioChange {
     /// Whether it changes the key `whole`, or a key within its value.
-    #[doc(hidden)]
     pub fn is_within(&self, whole: &str) -> bool {
         is_in(&self.key, whole)
     }
 
     /// The changes that have a scenario use running nodes instead of starting its own.
-    #[doc(hidden)]
     pub fn to_running(option: &str, addresses: Vec<String>) -> Vec<Self> {
         let change = |key: &str, edit| Self { option: option.to_owned(), key: key.to_owned(), edit };
         let unused = [

@@ -109,7 +109,6 @@ impl ScenarioText {
     ///
     /// # Errors
     /// If that file cannot be read, or has anything else.
-    #[doc(hidden)]
     pub fn add_rules(&self, path: &Path) -> Result<Vec<ScenarioChange>, ScenarioError> {
         let text = read(File::open(path).map_err(|source| cannot(path, source))?, path)?;
         let name = path.display().to_string();
@@ -124,7 +123,6 @@ impl ScenarioText {
     }
 
     /// The changes that add the entries of these tables to the scenario's tables of the same names.
-    #[doc(hidden)]
     pub fn add_tables(&self, option: &str, tables: toml::Table) -> Vec<ScenarioChange> {
         let own: toml::Table = self.text.parse().unwrap_or_default();
         let merged = tables.into_iter().map(|(key, new)| {

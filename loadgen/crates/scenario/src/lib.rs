@@ -8,7 +8,6 @@ mod chaos;
 mod check;
 pub mod client;
 mod cluster;
-mod deprecated;
 mod distance;
 mod document;
 mod error;

@@ -63,7 +63,6 @@ impl StoreClient {
     }
 
     /// The same, with a choice of how often the nodes are asked.
-    #[doc(hidden)]
     pub fn with_polling(store: Arc<dyn Store>, nodes: usize, polling: Polling) -> Self {
         let (sender, leader) = watch::channel((0, None));
         let (nodes, mut following) = (nodes as u64, JoinSet::new());

@@ -199,13 +199,11 @@ impl ProcessCluster {
     }
 
     /// Whether a node was killed and not started again.
-    #[doc(hidden)]
     pub fn is_down(&self, node: NodeId) -> bool {
         self.processes.is_down(node)
     }
 
     /// The number of a node's process.
-    #[doc(hidden)]
     pub fn pid(&self, node: NodeId) -> Option<u32> {
         self.processes.pid(node)
     }

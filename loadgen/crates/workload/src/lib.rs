@@ -6,8 +6,6 @@
 mod album;
 mod approve;
 pub mod arrival;
-#[doc(hidden)]
-pub mod deprecated;
 mod discover;
 mod discover_stale;
 mod fetch;

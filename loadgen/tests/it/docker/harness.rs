@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, ops::Deref, path::PathBuf, time::Duration};
 
-use loadgen::cluster::{Cluster, DockerCluster, LinkNeeds, NodeLimits, StartOptions};
+use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
+use loadgen_docker::{ContainerCluster, Origin};
+use loadgen_veil::{StartOptions, VeilNodes, settings::driver_options};
 use tokio::{sync::MutexGuard, time::Instant};
-use veil::{
-    client::{Client, ClientError, Credential, NewSession},
-    identity::KeyPair,
-    node::{RaftConfig, SealingConfig},
-    types::{NodeId, UserName},
-};
+use veil_client::{Client, ClientError, Credential, NewSession};
+use veil_crypto::identity::KeyPair;
+use veil_node::{RaftConfig, SealingConfig};
+use veil_types::{NodeId, UserName};
 
 /// How long a node may take for one answer.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,16 +28,16 @@ static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// A cluster of containers, and a client of it.
 pub struct Containers {
-    cluster: DockerCluster,
+    cluster: ContainerCluster,
     pub client: Client,
     _folder: tempfile::TempDir,
     _turn: MutexGuard<'static, ()>,
 }
 
 impl Deref for Containers {
-    type Target = DockerCluster;
+    type Target = ContainerCluster;
 
-    fn deref(&self) -> &DockerCluster {
+    fn deref(&self) -> &ContainerCluster {
         &self.cluster
     }
 }
@@ -68,13 +68,16 @@ impl Containers {
     /// is a failure.
     pub async fn start(options: StartOptions) -> Option<Self> {
         let turn = TURN.lock().await;
-        if let Err(error) = DockerCluster::engine_answers().await {
+        if let Err(error) = loadgen_docker::ping().await {
             test_support::skip(error);
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
         let nodes = folder.path().join("test").join("nodes");
-        let cluster = DockerCluster::start(StartOptions { folder: nodes, ..options }).await.unwrap();
+        let options = StartOptions { folder: nodes, ..options };
+        let nodes = std::sync::Arc::new(VeilNodes::new(&options, Default::default()).await.unwrap());
+        let cluster =
+            ContainerCluster::start(driver_options(&options), Origin::Executable, nodes).await.unwrap();
         let addresses = cluster.members().iter().map(|member| member.client.clone()).collect();
         let client = Client::new(cluster.network().unwrap(), addresses, 1).unwrap();
         let this = Self { cluster, client, _folder: folder, _turn: turn };

@@ -6,12 +6,15 @@ mod harness;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use loadgen::{
-    cluster::{Cluster, LinkControl as _, LinkNeeds, NodeControl as _, NodeLimits, StartOptions},
+use loadgen_cluster::{
+    Cluster, LinkControl as _, LinkNeeds, NodeControl as _, NodeLimits,
     link::{DirectedLink, OUTSIDE},
 };
+use loadgen_veil::StartOptions;
 use tokio::time::Instant;
-use veil::{node::RaftConfig, seal::SealedFile, types::NodeId};
+use veil_crypto::seal::SealedFile;
+use veil_node::RaftConfig;
+use veil_types::NodeId;
 
 use harness::{Containers, TIMEOUT, key, name, options, soon};
 
@@ -93,7 +96,7 @@ async fn cut_two_against_one_the_minority_refuses_and_the_majority_serves() {
     cluster.leader_other_than(alone).await;
     users.extend(cluster.register(10..20).await);
     let minority =
-        veil::client::Client::new(cluster.network().unwrap(), vec![cluster.address(alone).to_owned()], 1);
+        veil_client::Client::new(cluster.network().unwrap(), vec![cluster.address(alone).to_owned()], 1);
     let minority = minority.unwrap();
     let held = minority.node(cluster.address(alone)).users(TIMEOUT).await.unwrap();
     assert!(!held.contains(&name(15)), "it was cut off and knows all the same");
@@ -125,8 +128,7 @@ async fn a_cut_outlasts_the_restart_of_who_is_behind_it() {
     assert!(cluster.client.node(cluster.address(3)).status(SHORT).await.is_err());
     cluster.change_links(&silence, &|shape| shape.cuts -= 1).await.unwrap();
     // The old connection is in TCP's back-off, and the client may close it as dead.
-    let client =
-        veil::client::Client::new(cluster.network().unwrap(), vec![cluster.address(3).to_owned()], 1);
+    let client = veil_client::Client::new(cluster.network().unwrap(), vec![cluster.address(3).to_owned()], 1);
     client.unwrap().node(cluster.address(3)).status(TIMEOUT).await.unwrap();
 
     cluster.change_links(&[(2, 3)], &|shape| shape.cuts += 1).await.unwrap();
@@ -310,5 +312,5 @@ async fn a_node_that_is_killed_for_want_of_memory_is_named() {
 
 /// A photo.
 fn photo() -> Vec<u8> {
-    loadgen::photos::Photos::built_in(1).pick(0).bytes.to_vec()
+    loadgen_photos::Photos::built_in(1).pick(0).bytes.to_vec()
 }

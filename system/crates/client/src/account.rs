@@ -74,7 +74,6 @@ impl Client {
     }
 
     /// A client for logging in again: the cluster refuses any request in a session that has ended.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_session(&self) -> Self {
         Self { session: None, ..self.clone() }

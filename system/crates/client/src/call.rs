@@ -172,7 +172,6 @@ impl Client {
     }
 
     /// Makes any change, and drops its result.
-    #[doc(hidden)]
     pub fn repeat(&self, change: Change) -> Call<'_, ()> {
         Call::new(self, move |Terms { request, deadline }| async move {
             self.ask_leader(Request::Execute { request, change }, deadline).await.map(drop)
@@ -198,7 +197,6 @@ impl Client {
     }
 
     /// Gives a command of `extension`. If the cluster is too old for it, the error [says so](ClientError::needs_upgrade).
-    #[doc(hidden)]
     pub fn execute<C>(&self, command: C) -> Call<'_, C::Reply>
     where
         C: UserRequest<Reply: TryFrom<Reply, Error = Unexpected> + 'static> + Into<ExtensionCommand>,
@@ -211,7 +209,6 @@ impl Client {
     }
 
     /// The same for a question. The answer is never stale.
-    #[doc(hidden)]
     pub fn query<Q: ExtensionQuestion + 'static>(&self, question: Q) -> Call<'_, Q::Reply> {
         let request = Extended::Extension(ExtensionRequest::Read(question.into()));
         Call::new(self, move |Terms { deadline, .. }| async move {

@@ -119,7 +119,6 @@ impl ClientError {
     }
 
     /// Whether a node's program or the cluster version is too old for the request. Nothing was changed.
-    #[doc(hidden)]
     pub fn needs_upgrade(&self) -> bool {
         match self {
             Self::Refused(refusal) => refusal.needs_upgrade(),

@@ -82,7 +82,6 @@ impl Client {
     }
 
     /// The same, with the node that did the work.
-    #[doc(hidden)]
     pub fn seal_by_worker(&self, image: NewImage, original: Bytes) -> Call<'_, (Sealed, NodeId)> {
         Call::new(self, move |terms| async move {
             let seal = |time_left_ms| {

@@ -25,7 +25,6 @@ mod account;
 mod batches;
 mod call;
 mod connect;
-mod deprecated;
 mod error;
 mod follow;
 mod group;
@@ -217,7 +216,6 @@ impl Client {
     }
 
     /// A client that calls this function with each change that the cluster has made for it.
-    #[doc(hidden)]
     #[must_use]
     pub fn on_change(&self, call: impl Fn(&AnyAsked) + Send + Sync + 'static) -> Self {
         Self { on_change: Some(Arc::new(call)), ..self.clone() }

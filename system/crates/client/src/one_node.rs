@@ -215,9 +215,9 @@ impl OneNode<'_> {
     ///
     /// ```
     /// # use std::time::Duration;
-    /// # use veil::{client::{AskError, Client}, directory::DumpPlace};
+    /// # use veil::{client::{AskError, Client}, directory::DumpCursor};
     /// # async fn example(client: Client) -> Result<(), AskError> {
-    /// let (index, records) = client.node("n2:7101").dump(DumpPlace::Settings, Duration::from_secs(1)).await?;
+    /// let (index, records) = client.node("n2:7101").dump(DumpCursor::Settings, Duration::from_secs(1)).await?;
     /// println!("{records:?} at index {index}");
     /// # Ok(())
     /// # }

@@ -234,9 +234,9 @@ impl<'a> Operator<'a> {
     /// more records of this kind.
     ///
     /// ```
-    /// # use veil::{client::{Client, ClientError}, directory::DumpPlace};
+    /// # use veil::{client::{Client, ClientError}, directory::DumpCursor};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
-    /// let (index, records) = client.operator().dump(DumpPlace::Users(None)).await?;
+    /// let (index, records) = client.operator().dump(DumpCursor::Users(None)).await?;
     /// println!("{} users at index {index}", records.len());
     /// # Ok(())
     /// # }

@@ -16,7 +16,6 @@ use crate::{Call, Client};
 
 impl Client {
     /// See [`RendezvousRequest::AwaitSignals`].
-    #[doc(hidden)]
     pub fn await_signals(&self, poll: Poll) -> Call<'_, Vec<Signal>> {
         let signals = Call::new(self, move |terms| async move {
             let asked = self.packed(RendezvousRequest::AwaitSignals(poll), unpack_value::<Vec<Signal>>);
@@ -26,37 +25,31 @@ impl Client {
     }
 
     /// See [`RendezvousRequest::CallBack`].
-    #[doc(hidden)]
     pub fn call_back(&self, call: CallBack) -> Call<'_, bool> {
         self.packed(RendezvousRequest::CallBack(call), unpack_value)
     }
 
     /// See [`RendezvousRequest::Recipients`]. The flag is the same as for [`online`](Self::online).
-    #[doc(hidden)]
     pub fn recipients(&self, images: Vec<ImageId>) -> Call<'_, (Vec<Vec<Recipient>>, bool)> {
         self.packed(RendezvousRequest::Recipients(images), unpack_value)
     }
 
     /// See [`InventoryRequest::Update`].
-    #[doc(hidden)]
     pub fn update_inventory(&self, update: Update) -> Call<'_, Updated> {
         self.packed(InventoryRequest::Update(update), unpack_value)
     }
 
     /// See [`InventoryRequest::List`].
-    #[doc(hidden)]
     pub fn inventories(&self) -> Call<'_, Vec<Summary>> {
         self.packed(InventoryRequest::List, unpack_value)
     }
 
     /// See [`InventoryRequest::Intact`].
-    #[doc(hidden)]
     pub fn intact_copies(&self, holder: SessionId, after: Option<ImageId>) -> Call<'_, Vec<ImageId>> {
         self.packed(InventoryRequest::Intact(holder, after), unpack_value)
     }
 
     /// See [`InventoryRequest::Recoverable`].
-    #[doc(hidden)]
     pub fn recoverable(&self, holder: SessionId, after: Option<ImageId>) -> Call<'_, Vec<Recoverable>> {
         self.packed(InventoryRequest::Recoverable(holder, after), unpack_value)
     }

@@ -45,7 +45,7 @@ impl CoordinatorConfig {
         *self == Self::default()
     }
 
-    #[doc(hidden)]
+    /// The settings that a strategy needs.
     pub fn timing(&self) -> ElectionTiming {
         let Self { heartbeat, failure_timeout, answer_timeout, .. } = *self;
         ElectionTiming { heartbeat, failure_timeout, answer_timeout }

@@ -246,7 +246,6 @@ impl NodeConfig {
 
     /// The host names that HTTP requests may use. Others are refused, because a malicious web page may have
     /// made its own name point to this node.
-    #[doc(hidden)]
     pub fn http_hosts(&self) -> BTreeSet<String> {
         let Listen { client, cluster, http, http_hosts } = &self.listen;
         let addresses = [client, cluster].into_iter().chain(http);
@@ -264,7 +263,6 @@ impl NodeConfig {
 
     /// The founding members, if this node founds the cluster. If it listens on a free port, its entry
     /// contains the real address.
-    #[doc(hidden)]
     pub fn founding_members(&self, own: &Member) -> Option<BTreeMap<NodeId, Member>> {
         let entry = |member: &Member| {
             let mut member = member.clone();

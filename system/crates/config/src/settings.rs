@@ -43,7 +43,7 @@ impl RaftConfig {
     /// The minimum of `keep_bytes`: a few segments of the log.
     pub const MIN_KEEP_BYTES: u64 = 64 << 20;
 
-    #[doc(hidden)]
+    /// The settings that Raft needs.
     pub fn timing(&self) -> Timing {
         let Self { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout } = *self;
         Timing { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout }
@@ -163,7 +163,6 @@ impl LimitsConfig {
     }
 
     /// The limits of the client port.
-    #[doc(hidden)]
     pub fn of_clients(&self) -> Limits {
         Limits {
             connections: self.connections,

@@ -62,13 +62,11 @@ impl News {
     }
 
     /// Whether exactly this many requests wait.
-    #[doc(hidden)]
     pub fn is_awaited_by(&self, count: usize) -> bool {
         self.0.count.load(Ordering::SeqCst) == count
     }
 
     /// Wakes the requests that wait for the inboxes of these users.
-    #[doc(hidden)]
     pub fn tell<'a>(&self, users: impl IntoIterator<Item = &'a UserName>) {
         let inboxes = self.0.inboxes.lock();
         for inbox in users.into_iter().filter_map(|user| inboxes.get(user)) {

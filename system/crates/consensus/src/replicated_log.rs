@@ -32,7 +32,6 @@ pub trait ReplicatedLog: Send + Sync {
     ) -> BoxFuture<'_, Result<Applied, ProposeError>>;
 
     /// The same for any command. A log that was written for an earlier release declines the extensions.
-    #[doc(hidden)]
     fn propose_any(
         &self,
         request: RequestId,
@@ -114,7 +113,6 @@ pub trait ReplicatedLog: Send + Sync {
     fn leader_silence(&self) -> Option<Duration>;
 
     /// The highest index that another node has reported as applied while it led; 0 if that is not known.
-    #[doc(hidden)]
     fn leader_index(&self) -> u64 {
         0
     }
@@ -282,7 +280,6 @@ pub struct LocalDirectory<'a> {
 
 impl<'a> LocalDirectory<'a> {
     /// A locked directory that reflects the log up to the entry `applied`.
-    #[doc(hidden)]
     pub fn new(directory: MappedRwLockReadGuard<'a, Directory>, applied: u64) -> Self {
         Self { directory, applied }
     }

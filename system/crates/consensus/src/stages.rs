@@ -148,7 +148,7 @@ impl Debug for Stages {
 }
 
 impl Stages {
-    #[doc(hidden)]
+    /// Without measurements.
     pub fn new() -> Self {
         let ring = (0..RING).map(|_| Slot::default()).collect();
         Self(Arc::new(Inner { began: Instant::now(), ring, durations: Default::default() }))

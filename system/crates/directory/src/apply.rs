@@ -26,7 +26,6 @@ pub struct Command {
 
 impl Directory {
     /// The rates at which `actor` may make changes without exhausting the space for their answers.
-    #[doc(hidden)]
     pub fn paces(&self, actor: Actor, action: &AnyAction) -> [Option<crate::Pace>; 2] {
         if action.is_acknowledgement() {
             return [None; 2];
@@ -48,7 +47,6 @@ impl Directory {
     }
 
     /// The same for any entry of the log.
-    #[doc(hidden)]
     pub fn apply_entry(&mut self, entry: LogEntry) -> Applied {
         let LogEntry { request, at_ms, actor, action } = entry;
         self.work = Work::default();

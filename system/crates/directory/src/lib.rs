@@ -13,12 +13,9 @@
 mod apply;
 mod authorise;
 mod command;
-mod deprecated;
 mod dump;
 mod effect;
-#[doc(hidden)]
 pub mod extension;
-#[doc(hidden)]
 pub mod legacy;
 mod lookup;
 mod model;

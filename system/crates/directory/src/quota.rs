@@ -65,7 +65,6 @@ impl Quota {
     }
 
     /// What is counted, in words.
-    #[doc(hidden)]
     pub fn field(self, user: Option<&UserName>) -> String {
         let what = match self {
             Self::ImagesPerUser => "number of images",

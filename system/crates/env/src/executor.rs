@@ -103,7 +103,6 @@ pub fn sleep(duration: Duration) {
 }
 
 /// The current time, including the time for which this work has [slept](sleep).
-#[doc(hidden)]
 pub fn now() -> Instant {
     Instant::now() + SLEPT.get().unwrap_or_default()
 }
@@ -119,7 +118,6 @@ pub async fn catch_up() {
 
 /// Waits until this time, which [`now`] has returned to other work. In a simulation, the effects of work are
 /// visible before the time for it has passed. In production, this returns at once.
-#[doc(hidden)]
 pub async fn reach(time: Instant) {
     if is_simulated() && time > Instant::now() {
         tokio::time::sleep_until(time).await;
@@ -129,7 +127,6 @@ pub async fn reach(time: Instant) {
 /// A lock that is held while work blocks. In a simulation, work that locks it next [sleeps](sleep) until its last holder
 /// has released it. Never hold it across an await.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct WorkLock<T>(Mutex<Locked<T>>);
 
 #[derive(Debug)]
@@ -140,6 +137,7 @@ struct Locked<T> {
 }
 
 impl<T> WorkLock<T> {
+    /// A lock that nobody holds.
     pub fn new(value: T) -> Self {
         Self(Mutex::new(Locked { value, released: None }))
     }
@@ -164,7 +162,6 @@ impl<T> WorkLock<T> {
 }
 
 /// Releases a [`WorkLock`] when it is dropped.
-#[doc(hidden)]
 pub struct WorkGuard<'a, T>(MutexGuard<'a, Locked<T>>);
 
 impl<T> Deref for WorkGuard<'_, T> {

@@ -3,27 +3,19 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-#[doc(hidden)]
 pub mod arguments;
 mod clock;
 mod container;
-mod deprecated;
 pub mod disk;
 mod entropy;
 pub mod executor;
-#[doc(hidden)]
 pub mod files;
-#[doc(hidden)]
 pub mod log;
 pub mod network;
 pub mod os_error;
-#[doc(hidden)]
 pub mod priority;
-#[doc(hidden)]
 pub mod process;
-#[doc(hidden)]
 pub mod stderr;
-#[doc(hidden)]
 pub mod terminal;
 
 pub use self::{

@@ -50,7 +50,6 @@ const fn starts_with(text: &str, start: &str) -> bool {
 }
 
 /// Logs at a level. It is for the crates behind a facade, whose names begin with that of the facade and `_`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! event {
     ($level:ident, $($event:tt)*) => {{
@@ -64,28 +63,24 @@ macro_rules! event {
 }
 
 /// Like `tracing::error!`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! error {
     ($($event:tt)*) => { $crate::event!(ERROR, $($event)*) };
 }
 
 /// Like `tracing::warn!`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! warn {
     ($($event:tt)*) => { $crate::event!(WARN, $($event)*) };
 }
 
 /// Like `tracing::info!`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! info {
     ($($event:tt)*) => { $crate::event!(INFO, $($event)*) };
 }
 
 /// Like `tracing::debug!`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! debug {
     ($($event:tt)*) => { $crate::event!(DEBUG, $($event)*) };

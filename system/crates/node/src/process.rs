@@ -105,7 +105,6 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
 /// Like [`run_held`]. Clients reach a member at the address that `published` gives, if any, such as a forwarded port. Nodes
 /// still use the configured one. Before it founds a cluster, the node is `listening` for one that exists. A program that has
 /// just made the cluster's keys knows that there is none.
-#[doc(hidden)]
 pub fn run_published(
     config: &Path,
     held_at: Option<u16>,

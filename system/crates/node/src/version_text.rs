@@ -10,7 +10,6 @@ use veil_types::StoredFormat;
 use veil_wire::frame::Link;
 
 /// The release, and the versions of all protocols and formats of a program that can be a node and also has these formats.
-#[doc(hidden)]
 pub fn version_text(further: impl IntoIterator<Item = StoredFormat>) -> String {
     let mut text = format!("{}\n\n", env!("CARGO_PKG_VERSION"));
     // Writing to a string cannot fail.

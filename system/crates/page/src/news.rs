@@ -108,7 +108,6 @@ impl News {
     }
 
     /// Records what is undelivered now.
-    #[doc(hidden)]
     pub fn note_undelivered(&self, mut all: Vec<Undelivered>) {
         all.retain(|one| one.reason.needs_action());
         if std::mem::replace(&mut self.0.latest.lock().stuck, all.clone()) != all {
@@ -117,7 +116,6 @@ impl News {
     }
 
     /// Records how the peer was started.
-    #[doc(hidden)]
     pub fn note_settings(&self, settings: &Settings) {
         let users = settings.keep_for.iter().cloned().map(UserOrGroup::User);
         let groups = settings.keep_for_groups.iter().cloned().map(UserOrGroup::Group);
@@ -133,7 +131,6 @@ impl News {
     }
 
     /// Records how many of the user's missing photos have arrived.
-    #[doc(hidden)]
     pub fn note_returning(&self, progress: Returning) {
         self.0.latest.lock().returning = progress;
         self.tell(PageEvent::Change);
@@ -145,7 +142,6 @@ impl News {
     }
 
     /// Makes the page continue in the peer's new session.
-    #[doc(hidden)]
     pub fn note_login(&self, me: LoggedIn) {
         self.0.latest.lock().login = Some(me);
         self.outdate();

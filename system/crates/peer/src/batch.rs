@@ -44,12 +44,10 @@ pub struct Outcome {
     /// Why it has no thumbnail.
     pub no_thumbnail: Option<String>,
     /// The viewers who get no views, because the photo was taken back from them.
-    #[doc(hidden)]
     pub withheld: Vec<UserOrGroup>,
 }
 
 /// What a batch does with one photo.
-#[doc(hidden)]
 pub struct Plan {
     /// The batch without the viewers in `withheld`.
     pub batch: Batch,
@@ -165,7 +163,6 @@ impl Batch {
     }
 
     /// Looks up what has happened to a photo before.
-    #[doc(hidden)]
     pub async fn plan(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Plan, BatchError> {
         let users = self.grants.keys().cloned().map(UserOrGroup::User);
         let viewers = users.chain(self.group_grants.keys().cloned().map(UserOrGroup::Group)).collect();

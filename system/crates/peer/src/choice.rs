@@ -13,6 +13,7 @@ use crate::Library;
 
 /// Where the files are.
 pub enum Tree {
+    /// On this machine.
     Disk,
     /// A browser has listed these files.
     Listed(BTreeSet<PathBuf>),
@@ -26,6 +27,7 @@ pub enum NotChosen {
         "it is hidden, belongs to the system, or is an image that you have opened; name it alone to share it"
     )]
     Ignored,
+    /// It cannot be read.
     #[error(transparent)]
     Unreadable(io::Error),
 }

@@ -10,7 +10,6 @@ pub(crate) mod addresses;
 pub(crate) mod bans;
 mod batch;
 mod callback;
-#[doc(hidden)]
 pub mod choice;
 mod deleting;
 mod error;
@@ -63,7 +62,6 @@ pub use self::{
     sharing::delivery::{Delivery, deliveries},
     watched::WatchRule,
 };
-#[doc(hidden)]
 pub use self::{
     reconcile::Returning,
     running::{Options, run_with},

@@ -88,7 +88,6 @@ pub struct Settings {
 }
 
 /// What [`Settings`] and [`Event`], which are exhaustive, have no room for.
-#[doc(hidden)]
 pub struct Options {
     /// The space for the images of each other user, bytes, unless it is the default.
     pub quota: Option<u64>,
@@ -123,7 +122,6 @@ pub async fn run(
 }
 
 /// Like [`run`], with further options.
-#[doc(hidden)]
 pub async fn run_with(
     mut me: LoggedIn,
     settings: Settings,

@@ -65,7 +65,6 @@ pub fn upright_jpeg(file: &[u8], max_side: u32) -> Result<Vec<u8>, OriginalError
 }
 
 /// The ICC profile that describes the pixels of [`upright`], if the file has one.
-#[doc(hidden)]
 pub fn colour_profile(file: &[u8]) -> Option<Vec<u8>> {
     let profile = match media_of(file).ok()? {
         // This needs no decoder, which some kinds of TIFF lack.
@@ -77,7 +76,6 @@ pub fn colour_profile(file: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// A JPEG of this quality, of 100.
-#[doc(hidden)]
 pub fn encode_jpeg(
     picture: &RgbImage,
     quality: u8,

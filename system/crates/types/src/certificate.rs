@@ -87,7 +87,7 @@ pub struct InvalidKey {
 }
 
 impl InvalidKey {
-    #[doc(hidden)]
+    /// `what` describes the text that is no key.
     pub fn found(what: impl Into<String>) -> Self {
         Self { found: what.into() }
     }

@@ -4,17 +4,14 @@
 
 pub mod certificate;
 pub mod codec;
-#[doc(hidden)]
 pub mod deprecated;
 mod escape;
 mod id;
 mod media;
-#[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 mod name;
 pub mod settings;
 mod stored;
-#[doc(hidden)]
 pub mod text;
 mod version;
 
@@ -26,7 +23,6 @@ pub use self::{
     stored::{StoredFormat, UnreadableVersion},
     version::VersionRange,
 };
-#[doc(hidden)]
 pub use self::{
     escape::{count_of, is_unprintable, is_unseen, lines, one_line, shown},
     id::listed,

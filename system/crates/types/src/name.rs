@@ -170,7 +170,6 @@ macro_rules! bounds {
     ($($name:ident),*) => {
         $(impl $name {
             /// The smallest and the largest possible name, for ranges.
-            #[doc(hidden)]
             pub fn bounds() -> (Self, Self) {
                 (Self("0".into()), Self("z".repeat(Self::MAX_LEN).into()))
             }

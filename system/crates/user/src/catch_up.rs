@@ -68,7 +68,6 @@ fn refusal_of(result: Result<(), ClientError>) -> Result<Option<Refusal>, Client
 impl LoggedIn {
     /// If the cluster was restored from a backup, repeats what this device has taken back since, and registers its newer
     /// images again. Returns lines that the user must be shown. It is idempotent.
-    #[doc(hidden)]
     pub async fn catch_up(&self) -> Result<Vec<String>, UserError> {
         let restores = match self.client.query(Restores).timeout(self.timeout).await {
             Err(error) if error.needs_upgrade() => Vec::new(),
@@ -250,7 +249,6 @@ impl LoggedIn {
 
     /// Registers the images again that a restore has lost, that only keepers know of, and that were not deleted. Returns
     /// lines that the user must be shown.
-    #[doc(hidden)]
     pub async fn recover_from_keepers(&self) -> Result<Vec<String>, UserError> {
         let restores = match self.client.query(Restores).timeout(self.timeout).await {
             Err(error) if error.needs_upgrade() => Vec::new(),
@@ -473,7 +471,6 @@ impl LoggedIn {
     }
 
     /// Stores the receipts of these images.
-    #[doc(hidden)]
     pub async fn fetch_receipts(&self, images: &[ImageId], timeout: Duration) -> Result<(), UserError> {
         let journal = self.journal();
         for images in images.chunks(MAX_RECORDS) {
@@ -492,7 +489,6 @@ impl LoggedIn {
 
     /// Makes the receipts follow what other devices and earlier releases have sealed, renamed and withdrawn. Call it only
     /// after [`catch_up`](Self::catch_up) has succeeded, or lost images would count as withdrawn.
-    #[doc(hidden)]
     pub async fn refresh_receipts(&self) -> Result<(), UserError> {
         let journal = self.journal();
         // Before the list, or an image that is being sealed would seem to be withdrawn.

@@ -74,13 +74,11 @@ impl Copies {
 
 impl LoggedIn {
     /// The sightings so far. Without their file, no copy is known.
-    #[doc(hidden)]
     pub fn known_copies(&self) -> Copies {
         serde_json::from_slice(&fs::read(self.hints().join("copies")).unwrap_or_default()).unwrap_or_default()
     }
 
     /// Updates the sightings of those who are online.
-    #[doc(hidden)]
     pub async fn look_for_copies(&self) -> Result<Copies, ClientError> {
         let before = self.known_copies();
         let inventories = self.inventories().await?;

@@ -163,7 +163,6 @@ pub enum UserError {
 
 impl UserError {
     /// Whether a seal has failed because of its photo, so that other photos may still be sealed.
-    #[doc(hidden)]
     pub fn is_about_photo(&self) -> bool {
         match self {
             Self::Client(ClientError::BadOriginal(_) | ClientError::TooLarge { .. }) | Self::Seal(_) => true,

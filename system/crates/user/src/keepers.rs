@@ -14,7 +14,6 @@ pub(crate) const KEEP_FOR: &str = "keep-for";
 
 impl LoggedIn {
     /// The user's keepers: first users, then groups.
-    #[doc(hidden)]
     pub async fn keepers(&self) -> Result<Vec<UserOrGroup>, ClientError> {
         let users = self.client.keepers(self.user.clone()).timeout(self.timeout).await?;
         let groups = self.client.keeper_groups(self.user.clone()).timeout(self.timeout).await?;
@@ -23,7 +22,6 @@ impl LoggedIn {
     }
 
     /// Adds or removes a keeper, and returns all.
-    #[doc(hidden)]
     pub async fn set_keeper(
         &self,
         keeper: &UserOrGroup,
@@ -56,14 +54,12 @@ impl LoggedIn {
 
 impl Home {
     /// The owners whose images the user's peer keeps, besides those that it was started with.
-    #[doc(hidden)]
     pub fn keeps_for(&self, user: &UserName) -> Result<BTreeSet<UserName>, UserError> {
         let text = secret::read_if_there(&self.file(user, KEEP_FOR))?.unwrap_or_default();
         Ok(text.split_whitespace().filter_map(|name| name.parse().ok()).collect())
     }
 
     /// Adds or removes such an owner.
-    #[doc(hidden)]
     pub fn set_keeps_for(&self, user: &UserName, owner: &UserName, keeps: bool) -> Result<(), UserError> {
         let _lock = self.lock_users()?;
         let before = self.keeps_for(user)?;

@@ -10,10 +10,8 @@ mod account;
 mod album;
 mod backup;
 mod catch_up;
-#[doc(hidden)]
 pub mod copies;
 mod deleted;
-mod deprecated;
 mod device;
 mod error;
 mod folder;
@@ -21,7 +19,6 @@ mod formats;
 mod group;
 mod inbox;
 mod invitation;
-#[doc(hidden)]
 pub mod journal;
 mod keepers;
 mod lists;
@@ -33,19 +30,16 @@ mod renewals;
 mod requests;
 mod rollback;
 mod seal;
-#[doc(hidden)]
 pub mod sealed_copy;
 mod undelete;
 mod view;
 
-#[doc(hidden)]
 pub use self::account::{
     close::{remove_busy_folder, removed},
     key_changes::Repeated,
     lock_out::{DeviceList, LockOutPlan, short_id},
     relogin::Relogin,
 };
-#[doc(hidden)]
 pub use self::backup::load_dump;
 pub use self::{
     account::{
@@ -84,7 +78,6 @@ pub use self::{
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
     view::{KeySource, Sight, Viewed},
 };
-#[doc(hidden)]
 pub use self::{
     album::access::{Access, Focus, Remaining},
     queue::revocation::{QueuedRevocation, Revocation},

@@ -156,7 +156,6 @@ impl LoggedIn {
     }
 
     /// What this device has done for the user, in case the cluster loses it.
-    #[doc(hidden)]
     pub fn journal(&self) -> Journal {
         Journal::of(&self.home, &self.user, &self.session)
     }

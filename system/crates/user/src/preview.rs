@@ -19,7 +19,6 @@ const BROWSER_SIDE: u32 = 4_096;
 const HUGE_PIXELS: u64 = 1 << 26;
 
 /// Tiny pictures with which decoders are tried. An installed program may lack the plug-in for a format.
-#[doc(hidden)]
 pub const SAMPLE_AVIF: &[u8] = include_bytes!("preview/sample.avif");
 const SAMPLE_HEIC: &[u8] = include_bytes!("preview/sample.heic");
 /// It has a palette, which takes ImageMagick.
@@ -82,16 +81,16 @@ pub fn for_browser(original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
 }
 
 /// A browser or viewer. All of them show JPEG, PNG, GIF and WebP.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct Screen {
+    /// Whether it also shows AVIF.
     pub shows_avif: bool,
 }
 
 /// Which intact photos of a format can be shown.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Showable {
+    /// Every photo.
     All,
     /// The kind of a photo is only known once it is opened.
     CommonKinds,

@@ -25,7 +25,6 @@ impl Renewals {
 
 impl LoggedIn {
     /// When a session that expires at this time would have expired without the renewals of [`Self::renew`].
-    #[doc(hidden)]
     pub fn before_renewals(&self, expires_ms: u64) -> u64 {
         self.renewals().unwrap_or_default().undo(expires_ms)
     }

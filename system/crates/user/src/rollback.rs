@@ -40,7 +40,6 @@ impl Device {
 impl LoggedIn {
     /// Stores a current checkpoint, which vouches for all changes so far. If the last one proves a rollback, it makes the
     /// cluster record that instead, which ends all sessions, and returns `true`.
-    #[doc(hidden)]
     pub async fn check_history(&self) -> Result<bool, UserError> {
         self.device().check_history(&self.user).await
     }

@@ -1,7 +1,6 @@
 //! Reads and replaces the permission block of a sealed image on disk without rewriting the rest.
 
 mod blank;
-#[doc(hidden)]
 pub mod fixtures;
 
 use std::{

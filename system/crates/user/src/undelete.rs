@@ -29,7 +29,6 @@ pub struct KeptCopy {
 
 impl LoggedIn {
     /// One copy of each such image, of those that this device has deleted or whose keepers are online.
-    #[doc(hidden)]
     pub async fn kept_copies(&self) -> Result<Vec<KeptCopy>, ClientError> {
         let mut holders = self.inventories().await?;
         holders.sort_by_key(|holder| !holder.is_keeper);
@@ -78,7 +77,6 @@ impl LoggedIn {
     }
 
     /// Registers the image again, without viewers. It is in the album that it had when it was deleted, or else in none.
-    #[doc(hidden)]
     pub async fn undelete(&self, copy: &KeptCopy) -> Result<(), UserError> {
         let mut undelete = copy.undelete.clone();
         if !copy.has_last_title {
@@ -100,7 +98,6 @@ impl LoggedIn {
     }
 
     /// Those of these images that a peer offers now, or has verified.
-    #[doc(hidden)]
     pub async fn offered_now(&self, images: &BTreeSet<ImageId>) -> Result<BTreeSet<ImageId>, ClientError> {
         let (mut offered, mut is_partial) = (BTreeSet::new(), false);
         for page in Vec::from_iter(images.iter().copied()).chunks(PAGE_LIMIT) {

@@ -2,11 +2,8 @@
 
 mod convert;
 mod error;
-#[doc(hidden)]
 pub mod extension;
-#[doc(hidden)]
 pub mod inventory;
-#[doc(hidden)]
 pub mod rendezvous;
 mod reply;
 mod seen;

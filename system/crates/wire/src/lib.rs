@@ -13,7 +13,6 @@ mod budget;
 pub mod client;
 pub mod connection;
 pub mod connections;
-mod deprecated;
 pub mod frame;
 mod framing;
 mod intake;

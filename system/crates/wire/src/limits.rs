@@ -38,7 +38,6 @@ impl Limits {
 
     /// Lowers the numbers of connections until they take at most this percentage of the files that the process may open.
     /// It first raises that limit as far as necessary and allowed.
-    #[doc(hidden)]
     #[must_use]
     pub fn within_open_files(self, percent: usize) -> Self {
         let wanted = self.connections.saturating_add(self.half_open).saturating_mul(100).div_ceil(percent);

@@ -123,7 +123,6 @@ pub async fn serve_on<S: Service>(
 }
 
 /// Like [`serve_on`], with each connection on the runtime that has the fewest tasks; on this one if there is none.
-#[doc(hidden)]
 pub async fn serve_among<S: Service>(
     runtimes: Vec<Handle>,
     listener: Box<dyn Listener>,

@@ -93,10 +93,7 @@ fn no_other_crate_decides_a_limit() {
 fn no_other_crate_decides_the_verdict_of_a_run_or_a_hunt() {
     let allowed = [JUDGE, "evaluation/crates/experiment/", "evaluation/src/check.rs"];
     let made = ["Verdict::of(", " = Verdict::", "=> Verdict::", "=> (Verdict::", "verdict: Verdict::"];
-    let mut found = outside(&allowed, &made);
-    // The released type mirrors the judge's.
-    found.retain(|place| !place.starts_with("evaluation/src/compat/"));
-    assert_eq!(found, [""; 0]);
+    assert_eq!(outside(&allowed, &made), [""; 0]);
 }
 
 #[test]

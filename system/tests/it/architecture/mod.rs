@@ -45,21 +45,23 @@ fn dependencies_of(name: &str) -> BTreeSet<String> {
 fn no_modules_import_one_another_in_a_circle() {
     let mut found = String::new();
     for (name, (folder, _)) in crates() {
-        for Circle { parent, members, imports } in Modules::read(&folder.join("src/lib.rs")).circles() {
+        let roots = ["src/lib.rs", "src/main.rs"].map(|root| folder.join(root));
+        let roots = roots.iter().filter(|root| root.exists());
+        for Circle { parent, members, imports } in roots.flat_map(|root| Modules::read(root).circles()) {
             found += &format!("{name}::{parent}: {}\n{}", members.join(" "), listed(&imports));
         }
     }
     assert!(found.is_empty(), "circles:\n{found}");
 }
 
-/// The facades have the released types. Cargo alone would allow a crate of `evaluation` to use those of `loadgen`.
+/// Cargo alone would allow a crate of `evaluation` to use those of `loadgen`.
 #[test]
-fn no_inner_crate_depends_on_a_compatibility_layer() {
+fn no_crate_depends_on_a_facade() {
     const FACADES: [&str; 3] = ["veil", "loadgen", "evaluation"];
     let users = crates()
         .into_iter()
         .filter(|(_, (_, dependencies))| dependencies.iter().any(|name| FACADES.contains(&name.as_str())));
-    assert_eq!(users.map(|(name, _)| name).collect::<Vec<_>>(), ["evaluation"]);
+    assert_eq!(users.map(|(name, _)| name).collect::<Vec<_>>(), [""; 0]);
 }
 
 #[test]

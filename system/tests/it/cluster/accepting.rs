@@ -8,15 +8,13 @@ use std::{
 
 use futures_util::future::try_join_all;
 use tokio::sync::mpsc::unbounded_channel;
-use veil::{
-    client::Credential,
-    directory::{AnswerJoin, AskToJoin, CreateGroup, PAGE_LIMIT, SealedByOwner},
-    node::RaftConfig,
-    peer::{self, Accept, Event, OnEvent, Settings},
-    seal::BodyHash,
-    types::{ContentKey, GroupName, Media, UserName},
-    user::{Device, Home, OnProgress},
-};
+use veil_client::Credential;
+use veil_crypto::{ContentKey, seal::BodyHash};
+use veil_directory::{AnswerJoin, AskToJoin, CreateGroup, PAGE_LIMIT, SealedByOwner};
+use veil_node::RaftConfig;
+use veil_peer::{self as peer, Accept, Event, OnEvent, Settings};
+use veil_types::{GroupName, Media, UserName};
+use veil_user::{Device, Home, OnProgress};
 
 use super::harness::{Cluster, join, key, name, soon};
 

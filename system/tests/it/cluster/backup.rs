@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use veil::{
-    directory::{Backup, OldViews},
-    node::RaftConfig,
-    user::{LoadError, Loaded, dump_directory, load_directory},
-};
+use veil_directory::{Backup, extension::hold::OldViews};
+use veil_node::RaftConfig;
+use veil_user::{LoadError, Loaded, dump_directory, load_directory};
 
 use super::{
     harness::{Cluster, TIMEOUT, join, name, soon},

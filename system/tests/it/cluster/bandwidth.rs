@@ -4,12 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::{Instant, sleep, timeout};
-use veil::{
-    alarm::Alarm,
-    client::Client,
-    directory::{DumpCursor, Restore},
-    node::RaftConfig,
-};
+use veil_client::Client;
+use veil_directory::{DumpCursor, Restore};
+use veil_node::RaftConfig;
+use veil_wire::alarm::Alarm;
 
 use super::{
     harness::{Cluster, alarmed, join, leader, member, name, register, soon, until_risen},

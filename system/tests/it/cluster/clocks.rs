@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use veil::{
+use veil_client::{Client, ClientError};
+use veil_directory::{Refusal, question};
+use veil_env::system_clock;
+use veil_node::RaftConfig;
+use veil_types::RequestId;
+use veil_wire::{
     alarm::Alarm,
-    client::{Client, ClientError},
-    directory::{Refusal, question},
-    env::system_clock,
-    node::RaftConfig,
-    types::RequestId,
-    wire::{
-        client::{Answer, Asked, Consistency, Request, ServiceError, TransferError},
-        connection::Connection,
-        frame::Link,
-    },
+    client::{Answer, Asked, Consistency, Request, ServiceError, TransferError},
+    connection::Connection,
+    frame::Link,
 };
 
 use super::{
@@ -147,8 +145,8 @@ async fn a_follower_whose_clock_is_wrong_ends_no_session_and_does_not_become_the
     alarmed(&client, &cluster, wrong, Some(Alarm::Clock)).await;
     // A login with a challenge from this node succeeds.
     let token = there.draw_token();
-    let session = veil::client::NewSession { token, device: "test".to_owned(), lifetime_ms: 3_600_000 };
-    let credential = veil::client::Credential::Key(key("anna"));
+    let session = veil_client::NewSession { token, device: "test".to_owned(), lifetime_ms: 3_600_000 };
+    let credential = veil_client::Credential::Key(key("anna"));
     there.log_in(name("anna"), &credential, &session).deadline(soon()).await.unwrap();
     cluster.stop_node(leads).await;
     assert_eq!(leader_but(&client, leads).await, right);

@@ -11,21 +11,21 @@ use std::{
 
 use bytes::Bytes;
 use tokio::time::Instant;
-use veil::{
+use veil_client::{Client, ClientError};
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_crypto::seal::SealedFile;
+use veil_directory::Refusal;
+use veil_election::{
+    CoordinatorAnswer, CoordinatorRequest, Detection, Epoch, Strategy,
     balance::{TaskAnswer, TaskRecord, TaskRequest, TaskState},
-    client::{Client, ClientError},
-    consensus::raft::{ClusterAnswer, ClusterRequest},
-    directory::Refusal,
-    election::{CoordinatorAnswer, CoordinatorRequest, Detection, Epoch, Strategy},
-    env::network::Pipes,
-    node::{CoordinatorConfig, RaftConfig},
-    seal::SealedFile,
-    types::{ImageId, RequestId},
-    wire::{
-        client::{Answer, Asked, NewImage, Reply, Request},
-        frame::Link,
-        links::Links,
-    },
+};
+use veil_env::network::Pipes;
+use veil_node::{CoordinatorConfig, RaftConfig};
+use veil_types::{ImageId, RequestId};
+use veil_wire::{
+    client::{Answer, Asked, NewImage, Reply, Request},
+    frame::Link,
+    links::Links,
 };
 
 use super::{

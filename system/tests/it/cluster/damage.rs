@@ -11,11 +11,9 @@ use std::{
     time::Duration,
 };
 
-use veil::{
-    consensus::raft::StartError,
-    env::disk::{Disk, Folder, NewSnapshot, SegmentFile, Segments, SnapshotFile},
-    node::{NodeError, RaftConfig},
-};
+use veil_consensus::raft::StartError;
+use veil_env::disk::{Disk, Folder, NewSnapshot, SegmentFile, Segments, SnapshotFile};
+use veil_node::{NodeError, RaftConfig};
 
 use super::harness::{Cluster, TIMEOUT, Writer, leader, register, register_many, soon};
 

@@ -3,12 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use veil::{
-    client::Client,
-    env::disk::{Folder, SlowDisk},
-    node::RaftConfig,
-    user::LoggedIn,
-};
+use veil_client::Client;
+use veil_env::disk::{Folder, SlowDisk};
+use veil_node::RaftConfig;
+use veil_user::LoggedIn;
 
 use super::{
     harness::{Cluster, TIMEOUT, join, leader, member, name, register, register_many, soon},

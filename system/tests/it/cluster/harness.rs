@@ -11,23 +11,21 @@ use std::{
 };
 
 use tokio::{task::JoinHandle, time::Instant};
-use veil::{
-    alarm::Alarm,
-    client::{Client, ClientError, Credential, NewSession},
-    directory::{CLUSTER_VERSIONS, Quotas},
-    env::{
-        Entropy, UnixClock,
-        disk::{Disk, Folder, SlowDisk},
-        executor,
-        network::Pipes,
-        system_clock,
-    },
-    identity::{ClusterKeys, KeyPair},
-    node::{
-        CoordinatorConfig, Environment, Node, NodeConfig, NodeError, RaftConfig, SealingConfig, SharedKeys,
-    },
-    types::{Member, UserName},
+use veil_client::{Client, ClientError, Credential, NewSession};
+use veil_crypto::identity::{ClusterKeys, KeyPair};
+use veil_directory::{CLUSTER_VERSIONS, Quotas};
+use veil_env::{
+    Entropy, UnixClock,
+    disk::{Disk, Folder, SlowDisk},
+    executor,
+    network::Pipes,
+    system_clock,
 };
+use veil_node::{
+    CoordinatorConfig, Environment, Node, NodeConfig, NodeError, RaftConfig, SealingConfig, SharedKeys,
+};
+use veil_types::{Member, UserName};
+use veil_wire::alarm::Alarm;
 
 use super::wires::Wires;
 

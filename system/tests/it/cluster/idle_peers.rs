@@ -4,7 +4,7 @@ use std::{net::Ipv4Addr, time::Duration};
 
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use veil::identity::CertificateRole;
+use veil_crypto::identity::CertificateRole;
 
 use crate::cluster::{
     attack::victim::{Victim, allow_many_connections},

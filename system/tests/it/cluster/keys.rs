@@ -2,20 +2,20 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use veil::{
-    alarm::Alarm,
-    client::{Client, ClientError, Keys},
-    directory::{DumpCursor, EndSession, Record, Refusal, Restore},
-    env::Entropy,
+use veil_client::{Client, ClientError, Keys};
+use veil_crypto::{
     identity::{ClusterKeys, SessionToken},
-    node::{NodeError, RaftConfig},
     seal::SealedFile,
-    types::ImageId,
-    wire::{
-        client::{Answer, Asked, Reply, Request, RewrapError, ServiceError},
-        frame::Link,
-        links::Links,
-    },
+};
+use veil_directory::{DumpCursor, EndSession, Record, Refusal, Restore};
+use veil_env::Entropy;
+use veil_node::{NodeError, RaftConfig};
+use veil_types::ImageId;
+use veil_wire::{
+    alarm::Alarm,
+    client::{Answer, Asked, Reply, Request, RewrapError, ServiceError},
+    frame::Link,
+    links::Links,
 };
 
 use super::{
@@ -132,7 +132,7 @@ async fn content_keys_lie_wrapped_and_move_under_a_new_key() {
     for _ in 0..20 {
         images.push(seal(9).await.unwrap());
     }
-    let open = async |sealed: &veil::client::Sealed| {
+    let open = async |sealed: &veil_client::Sealed| {
         let opened = ben.open_view(name("ben"), sealed.image).deadline(soon()).await.unwrap();
         assert_eq!(SealedFile::read(&sealed.png).unwrap().open(&opened.key).unwrap(), photo());
         opened.key

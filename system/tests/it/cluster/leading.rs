@@ -1,10 +1,8 @@
 //! Leadership transfers that no client notices.
 
-use veil::{
-    client::{Client, ClientError},
-    node::RaftConfig,
-    wire::client::TransferError,
-};
+use veil_client::{Client, ClientError};
+use veil_node::RaftConfig;
+use veil_wire::client::TransferError;
 
 use super::harness::{Cluster, Writer, join, leader, name, register, soon, steady, voters};
 

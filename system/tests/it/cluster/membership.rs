@@ -3,23 +3,21 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::{task::JoinHandle, time::Instant};
-use veil::{
-    balance::{PolicyName, TaskRecord},
-    client::{Client, ClientError},
-    consensus::{
-        DiskId,
-        raft::{ClusterAnswer, ClusterRequest, NodeIdentity},
-    },
-    directory::CLUSTER_VERSIONS,
-    env::network::Network,
-    node::RaftConfig,
-    types::{Member, UserName},
-    wire::{
-        client::{AddressOf, Answer, Asked, MemberError, NodeStatus, NodeVersions, Reply, Request},
-        connections::Connections,
-        frame::Link,
-        server::{Caller, Service, serve},
-    },
+use veil_client::{Client, ClientError};
+use veil_consensus::{
+    DiskId,
+    raft::{ClusterAnswer, ClusterRequest, NodeIdentity},
+};
+use veil_directory::CLUSTER_VERSIONS;
+use veil_election::balance::{PolicyName, TaskRecord};
+use veil_env::network::Network;
+use veil_node::RaftConfig;
+use veil_types::{Member, UserName};
+use veil_wire::{
+    client::{AddressOf, Answer, Asked, MemberError, NodeStatus, NodeVersions, Reply, Request},
+    connections::Connections,
+    frame::Link,
+    server::{Caller, Service, serve},
 };
 
 use super::{

@@ -32,12 +32,10 @@ mod wires;
 use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::Instant;
-use veil::{
-    client::ClientError,
-    directory::{Refusal, SetGrant},
-    node::RaftConfig,
-    seal::SealedFile,
-};
+use veil_client::ClientError;
+use veil_crypto::seal::SealedFile;
+use veil_directory::{Refusal, SetGrant};
+use veil_node::RaftConfig;
 
 use self::harness::{Cluster, join, key, leader, name, register, register_many, soon};
 

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use veil::{
-    client::{Client, ClientError},
-    directory::{Refusal, SetKeepers},
-    node::RaftConfig,
-    types::ImageId,
-    wire::client::MAX_OFFERS,
-};
+use veil_client::{Client, ClientError};
+use veil_directory::{Refusal, SetKeepers};
+use veil_node::RaftConfig;
+use veil_types::ImageId;
+use veil_wire::client::MAX_OFFERS;
 
 use super::harness::{Cluster, join, leader, name, soon, steady, until_risen};
 

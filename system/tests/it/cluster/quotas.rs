@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
-use veil::{
-    alarm::Alarm,
-    client::ClientError,
-    directory::{Block, Quota, Quotas, Refusal, SetGrant},
-    node::RaftConfig,
-};
+use veil_client::ClientError;
+use veil_directory::{Block, Quota, Quotas, Refusal, SetGrant};
+use veil_node::RaftConfig;
+use veil_wire::alarm::Alarm;
 
 use super::{
     harness::{Cluster, TIMEOUT, join, key, leader, log_in, name, register, soon},
@@ -26,7 +24,7 @@ async fn a_cluster_has_the_quotas_it_was_founded_with_until_an_operator_sets_oth
     while client.operator().limits().deadline(soon()).await.unwrap().quotas != founded {
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
-    let seal = async |anna: &veil::client::Client| {
+    let seal = async |anna: &veil_client::Client| {
         anna.seal(name("anna"), BTreeMap::new(), photo()).deadline(soon()).await.map(drop)
     };
     seal(&anna).await.unwrap();

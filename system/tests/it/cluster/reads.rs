@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use veil::{
-    directory::{Query, question},
-    node::RaftConfig,
-    types::UserName,
-    wire::{
-        client::{Answer, Asked, Consistency, Reply, Request, ServiceError},
-        connection::Connection,
-        frame::Link,
-    },
+use veil_directory::{Query, question};
+use veil_node::RaftConfig;
+use veil_types::UserName;
+use veil_wire::{
+    client::{Answer, Asked, Consistency, Reply, Request, ServiceError},
+    connection::Connection,
+    frame::Link,
 };
 
 use super::harness::{Cluster, TIMEOUT, join, leader, name, register, soon};

@@ -3,16 +3,14 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use veil::{
-    client::{Client, ClientError},
-    consensus::{
-        DiskId,
-        raft::{RecoverError, Survivor},
-    },
-    env::disk::Folder,
-    node::RaftConfig,
-    wire::client::MemberError,
+use veil_client::{Client, ClientError};
+use veil_consensus::{
+    DiskId,
+    raft::{RecoverError, Survivor},
 };
+use veil_env::disk::Folder;
+use veil_node::RaftConfig;
+use veil_wire::client::MemberError;
 
 use super::harness::{Cluster, TIMEOUT, leader, member, name, register, register_many, soon, voters};
 
@@ -26,7 +24,7 @@ fn recover(cluster: &Cluster, id: u64) {
 }
 
 /// The names of `count` users.
-fn users(count: u32) -> impl Iterator<Item = veil::types::UserName> {
+fn users(count: u32) -> impl Iterator<Item = veil_types::UserName> {
     (0..count).map(|number| name(&format!("user-{number}")))
 }
 

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::Instant;
-use veil::{
-    client::{Client, ClientError},
-    node::RaftConfig,
-    wire::client::MemberError,
-};
+use veil_client::{Client, ClientError};
+use veil_node::RaftConfig;
+use veil_wire::client::MemberError;
 
 use super::harness::{Cluster, TIMEOUT, Writer, leader, member, name, register, register_many, soon, voters};
 

@@ -3,17 +3,17 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use stego::Cover;
-use veil::{
-    balance::{TaskRecord, TaskState},
-    client::{Client, ClientError, Credential},
-    directory::{Refusal, SetGrant},
+use veil_client::{Client, ClientError, Credential};
+use veil_crypto::{
     identity::Password,
-    node::RaftConfig,
     seal::{SealedFile, has_location},
-    types::UserName,
-    user::{Device, Home, LoggedIn, OnProgress, Sealer, UserError},
-    wire::client::NewImage,
 };
+use veil_directory::{Refusal, SetGrant};
+use veil_election::balance::{TaskRecord, TaskState};
+use veil_node::RaftConfig;
+use veil_types::UserName;
+use veil_user::{Device, Home, LoggedIn, OnProgress, Sealer, UserError};
+use veil_wire::client::NewImage;
 
 use super::{
     harness::{Cluster, join, name, soon, steady},

@@ -7,19 +7,17 @@ use std::{
 };
 
 use tokio::sync::Notify;
-use veil::{
-    client::Client,
-    env::{
-        Entropy,
-        disk::Folder,
-        network::{Network, Tcp},
-        system_clock,
-    },
-    identity::{Authority, CertificateRole, ClusterKeys, Validity},
-    node::{Environment, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys, TlsFiles},
-    types::Member,
-    wire::tls::{AuthorityCertificate, Certificate, NodeTls, Tls, Trust},
+use veil_client::Client;
+use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
+use veil_env::{
+    Entropy,
+    disk::Folder,
+    network::{Network, Tcp},
+    system_clock,
 };
+use veil_node::{Environment, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys, TlsFiles};
+use veil_types::Member;
+use veil_wire::tls::{AuthorityCertificate, Certificate, NodeTls, Tls, Trust};
 
 use super::harness::DISK_TIMEOUT;
 

@@ -3,16 +3,14 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
-use veil::{
-    client::{Client, ClientError, Credential, NewSession},
-    directory::{EndSession, EndSessions, Login, Refusal, Renew, SetGrant},
-    identity::{KeyPair, Password, Purpose, SessionToken},
-    node::RaftConfig,
-    wire::{
-        client::{Answer, Asked, Change, Proof, Reply, Request, ServiceError},
-        frame::Link,
-        links::Links,
-    },
+use veil_client::{Client, ClientError, Credential, NewSession};
+use veil_crypto::identity::{KeyPair, Password, Purpose, SessionToken};
+use veil_directory::{EndSession, EndSessions, Login, Refusal, Renew, SetGrant};
+use veil_node::RaftConfig;
+use veil_wire::{
+    client::{Answer, Asked, Change, Proof, Reply, Request, ServiceError},
+    frame::Link,
+    links::Links,
 };
 
 use super::{
@@ -301,9 +299,9 @@ async fn a_name_is_given_once_however_it_is_spelt() {
     for spelt in
         ["Anna", "ANNA", "\u{0430}nna", "ann\u{0430}", "anna\u{0301}", "an\u{200b}na", " anna", "anna "]
     {
-        let refused = spelt.parse::<veil::types::UserName>().unwrap_err().to_string();
+        let refused = spelt.parse::<veil_types::UserName>().unwrap_err().to_string();
         assert!(refused.contains("expected 1 to 64 characters out of a-z 0-9 . _ -"), "{refused}");
-        let frame = veil::codec::encode(&spelt.to_owned()).unwrap();
-        assert!(veil::codec::decode::<veil::types::UserName>(&frame).is_err(), "{spelt}");
+        let frame = veil_types::codec::encode(&spelt.to_owned()).unwrap();
+        assert!(veil_types::codec::decode::<veil_types::UserName>(&frame).is_err(), "{spelt}");
     }
 }

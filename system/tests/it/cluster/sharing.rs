@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use veil::{
-    client::ClientError,
-    directory::{
-        Acknowledge, AnswerJoin, AnswerRequest, AskForViews, AskToJoin, CreateGroup, Notice, Refusal,
-        RemoveMember, Role, SetGrant, SetGroupGrant, SetRole, Withdraw,
-    },
-    node::RaftConfig,
-    seal::SealedFile,
-    types::GroupName,
+use veil_client::ClientError;
+use veil_crypto::seal::SealedFile;
+use veil_directory::{
+    Acknowledge, AnswerJoin, AnswerRequest, AskForViews, AskToJoin, CreateGroup, Notice, Refusal,
+    RemoveMember, Role, SetGrant, SetGroupGrant, SetRole, Withdraw,
 };
+use veil_node::RaftConfig;
+use veil_types::GroupName;
 
 use super::{
     harness::{Cluster, join, leader, log_in, name, soon},
@@ -116,7 +114,7 @@ async fn a_group_shares_its_views_and_nobody_else_gets_in() {
         asks.ask_to_join(ask).deadline(soon()).await.unwrap();
     }
     let none = |who: &str| Refusal::NoGrant { image: sealed.image, viewer: name(who) };
-    let open = async |client: &veil::client::Client, who: &str| {
+    let open = async |client: &veil_client::Client, who: &str| {
         client.open_view(name(who), sealed.image).deadline(soon()).await
     };
     assert_eq!(open(&carl, "carl").await.map(drop), Err(ClientError::Refused(none("carl"))));

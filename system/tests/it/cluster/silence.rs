@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
-use veil::{
+use veil_client::Client;
+use veil_crypto::identity::SessionToken;
+use veil_directory::Block;
+use veil_node::RaftConfig;
+use veil_wire::{
     alarm::Alarm,
-    client::Client,
-    directory::Block,
-    identity::SessionToken,
-    node::RaftConfig,
-    wire::{
-        client::{Answer, Asked, Reply, Request},
-        connection::Connection,
-        frame::Link,
-    },
+    client::{Answer, Asked, Reply, Request},
+    connection::Connection,
+    frame::Link,
 };
 
 use super::{

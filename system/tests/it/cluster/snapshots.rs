@@ -2,7 +2,7 @@
 
 use std::{os::unix::fs::FileExt, time::Duration};
 
-use veil::node::RaftConfig;
+use veil_node::RaftConfig;
 
 use super::harness::{Cluster, leader, register_many};
 

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use veil::{client::Client, node::RaftConfig};
+use veil_client::Client;
+use veil_node::RaftConfig;
 
 use super::{
     harness::{Cluster, TIMEOUT, leader, register_many},

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use veil::{client::Client, node::RaftConfig};
+use veil_client::Client;
+use veil_node::RaftConfig;
 
 use super::harness::{Cluster, TIMEOUT, member, register_many, until_risen};
 

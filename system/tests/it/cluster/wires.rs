@@ -16,7 +16,7 @@ use tokio::{
     task::AbortHandle,
     time::{Instant, sleep, sleep_until},
 };
-use veil::env::network::{BoxedStream, Listener, Network, Pipes};
+use veil_env::network::{BoxedStream, Listener, Network, Pipes};
 
 /// Sender and receiver.
 type Way = (u64, u64);

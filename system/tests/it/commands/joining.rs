@@ -4,7 +4,8 @@ use std::{path::PathBuf, process::Command};
 
 use serde_json::Value;
 use test_support::delays::without_delays;
-use veil::{identity::Fingerprint, user::Invitation};
+use veil_crypto::identity::Fingerprint;
+use veil_user::Invitation;
 
 use crate::commands::scene::{Ended, Scene, VEIL, until};
 

@@ -4,7 +4,7 @@ use std::{fs, io::Cursor};
 
 use image::{ImageFormat, Rgb, RgbImage};
 use serde_json::Value;
-use veil::seal::has_location;
+use veil_crypto::seal::has_location;
 
 use crate::commands::scene::Scene;
 

@@ -14,7 +14,7 @@ use std::{
 };
 
 use tempfile::TempDir;
-use veil::identity::ClusterKeys;
+use veil_crypto::identity::ClusterKeys;
 
 /// A cluster of one.
 const CONFIG: &str = r#"

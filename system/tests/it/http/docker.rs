@@ -8,7 +8,9 @@ use std::{
 };
 
 use serde_json::Value;
-use veil::{env::network::Pipes, node::NodeConfig, types::Member};
+use veil_env::network::Pipes;
+use veil_node::NodeConfig;
+use veil_types::Member;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::http::{Running, ask};

@@ -15,20 +15,18 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::Instant,
 };
-use veil::{
-    client::{Client, ClientError, Credential, NewSession},
-    directory::{Quota, Refusal},
-    env::{
-        Entropy,
-        disk::Folder,
-        network::{Network, Pipes},
-        system_clock,
-    },
-    identity::{ClusterKeys, KeyPair},
-    node::{Environment, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys},
-    types::{Member, UserName},
-    wire::client::NodeStatus,
+use veil_client::{Client, ClientError, Credential, NewSession};
+use veil_crypto::identity::{ClusterKeys, KeyPair};
+use veil_directory::{Quota, Refusal};
+use veil_env::{
+    Entropy,
+    disk::Folder,
+    network::{Network, Pipes},
+    system_clock,
 };
+use veil_node::{Environment, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys};
+use veil_types::{Member, UserName};
+use veil_wire::client::NodeStatus;
 
 /// A node with its own runtime for Raft, so that it can be killed abruptly.
 struct Running {

@@ -7,21 +7,19 @@ use std::{mem::discriminant, sync::Arc};
 
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use veil::{
-    client::Client,
-    consensus::raft::{ClusterAnswer, ClusterRequest},
-    env::{
-        Entropy, UnixClock,
-        disk::Memory,
-        network::{BoxedStream, Network as _, Pipes},
-    },
-    identity::ClusterKeys,
-    node::{Environment, Node, NodeConfig, SharedKeys},
-    types::Member,
-    wire::{
-        client::{Answer, Asked, Request},
-        frame::{Envelope, Hello, from_frame, head_of, to_frame},
-    },
+use veil_client::Client;
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_crypto::identity::ClusterKeys;
+use veil_env::{
+    Entropy, UnixClock,
+    disk::Memory,
+    network::{BoxedStream, Network as _, Pipes},
+};
+use veil_node::{Environment, Node, NodeConfig, SharedKeys};
+use veil_types::Member;
+use veil_wire::{
+    client::{Answer, Asked, Request},
+    frame::{Envelope, Hello, from_frame, head_of, to_frame},
 };
 
 const CLIENT: &str = include_str!("client-12.txt");

@@ -8,16 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ring::digest::{SHA256, digest};
 use serde::de::DeserializeOwned;
-use veil::{
-    consensus::raft::{ClusterAnswer, ClusterRequest},
-    directory::{CLUSTER_VERSIONS, Command},
-    wire::{
-        client::{Answer, Asked},
-        frame::Link,
-    },
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_directory::{
+    CLUSTER_VERSIONS, Command,
+    extension::{ExtensionCommand, ExtensionReply},
 };
-use veil_directory::extension::{ExtensionCommand, ExtensionReply};
-use veil_wire::client::extension::ExtensionRequest;
+use veil_wire::{
+    client::{Answer, Asked, extension::ExtensionRequest},
+    frame::Link,
+};
 
 use self::tracer::samples;
 

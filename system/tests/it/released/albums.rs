@@ -2,12 +2,10 @@
 
 use std::{fs, path::Path};
 
-use veil::{
-    client::Credential,
-    peer::Library,
-    seal::SealedFile,
-    user::{Home, LoggedIn, Sight, UserError},
-};
+use veil_client::Credential;
+use veil_crypto::seal::SealedFile;
+use veil_peer::Library;
+use veil_user::{Home, LoggedIn, Sight, UserError};
 
 use super::{Cluster, FIRST, Release, SECOND, TIMEOUT, releases};
 

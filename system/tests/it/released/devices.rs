@@ -1,12 +1,10 @@
 //! What releases after the first one have stored on a user's device.
 
-use veil::{
-    directory::Registration,
-    identity::KeyPair,
-    peer::Library,
-    user::{Home, Invitation, QueuedChange},
-    wire::tls::AuthorityCertificate,
-};
+use veil_crypto::identity::KeyPair;
+use veil_directory::Registration;
+use veil_peer::Library;
+use veil_user::{Home, Invitation, QueuedChange};
+use veil_wire::tls::AuthorityCertificate;
 
 use super::{FIRST, Release, TIMEOUT, nodes::view, releases};
 

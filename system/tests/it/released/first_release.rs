@@ -2,13 +2,11 @@
 
 use std::{collections::BTreeSet, fs, path::Path, sync::Arc};
 
-use veil::{
-    codec,
-    consensus::{DiskId, raft::Survivor},
-    directory::{Action, Command},
-    env::disk::Folder,
-    node::NodeConfig,
-};
+use veil_consensus::{DiskId, raft::Survivor};
+use veil_directory::{Action, Command};
+use veil_env::disk::Folder;
+use veil_node::NodeConfig;
+use veil_types::codec;
 
 use super::{FIRST, Release, TIMEOUT, edit, files};
 
@@ -79,7 +77,7 @@ impl OldLog {
 fn the_fixture_has_every_kind_of_command() {
     let log = OldLog::read(&Release::unpack(FIRST).at("three/n2/data"));
     let kind = |command: Vec<u8>| {
-        codec::decode_first::<(u128, u64, veil::directory::Actor, u8)>(&mut command.as_slice()).unwrap().3
+        codec::decode_first::<(u128, u64, veil_directory::Actor, u8)>(&mut command.as_slice()).unwrap().3
     };
     assert_eq!(log.commands().map(kind).collect::<BTreeSet<_>>(), (0..24).collect());
 }
@@ -119,8 +117,11 @@ async fn the_directory_does_not_depend_on_what_was_known_to_be_committed() {
 #[test_support::simulated]
 async fn a_retry_after_the_upgrade_spends_no_second_view() {
     let release = Release::revive(FIRST);
-    let lake =
-        veil::seal::SealedFile::read(&release.read("lake.sealed.png")).unwrap().block.unverified().image;
+    let lake = veil_crypto::seal::SealedFile::read(&release.read("lake.sealed.png"))
+        .unwrap()
+        .block
+        .unverified()
+        .image;
     let mut cluster = release.cluster("one-with-snapshot");
     let logs = [OldLog::read(&release.at("one/n1/data")), OldLog::read(&cluster.data(1))];
     let commands =

@@ -2,10 +2,8 @@
 
 use std::{fs, os::unix::fs::MetadataExt as _, time::UNIX_EPOCH};
 
-use veil::{
-    client::{ClientError, Credential},
-    user::{Device, Home, UserError},
-};
+use veil_client::{ClientError, Credential};
+use veil_user::{Device, Home, UserError};
 
 use super::{Cluster, FIRST, Release, SECOND, THIRD, albums::started, edit, releases};
 

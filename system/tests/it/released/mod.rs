@@ -54,18 +54,16 @@ use std::{
 };
 
 use tokio::time::{Instant, sleep};
-use veil::{
-    client::Client,
-    directory::{Backup, DumpCursor},
-    env::{
-        Entropy,
-        disk::{Disk, Folder},
-        network::Pipes,
-        replace_system_clock, system_clock,
-    },
-    node::{Environment, Node, NodeConfig, NodeError, SharedKeys},
-    user::{Device, Home, LoggedIn, OnProgress, dump_directory},
+use veil_client::Client;
+use veil_directory::{Backup, DumpCursor};
+use veil_env::{
+    Entropy,
+    disk::{Disk, Folder},
+    network::Pipes,
+    replace_system_clock, system_clock,
 };
+use veil_node::{Environment, Node, NodeConfig, NodeError, SharedKeys};
+use veil_user::{Device, Home, LoggedIn, OnProgress, dump_directory};
 
 const FIRST: &str = "fcad41b";
 const SECOND: &str = "facbc0a";
@@ -206,7 +204,7 @@ impl Cluster {
             && !first
                 .versions(TIMEOUT)
                 .await
-                .is_ok_and(|it| it.cluster >= veil::directory::CLUSTER_VERSIONS.newest)
+                .is_ok_and(|it| it.cluster >= veil_directory::CLUSTER_VERSIONS.newest)
         {
             sleep(Duration::from_millis(20)).await;
         }

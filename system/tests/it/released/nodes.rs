@@ -5,16 +5,16 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use veil::{
-    client::Credential,
-    directory::{Backup, MAX_ASKS_OF_ONE, MAX_NOTICES_OF_ONE, Notice},
+use veil_client::Credential;
+use veil_crypto::{
     identity::Password,
-    node::NodeConfig,
     seal::{SealedFile, reveal},
-    types::ImageId,
-    user::{Sight, UserError, load_directory},
-    wire::tls::{AuthorityCertificate, Certificate, NodeTls},
 };
+use veil_directory::{Backup, MAX_ASKS_OF_ONE, MAX_NOTICES_OF_ONE, Notice};
+use veil_node::NodeConfig;
+use veil_types::ImageId;
+use veil_user::{Sight, UserError, load_directory};
+use veil_wire::tls::{AuthorityCertificate, Certificate, NodeTls};
 
 use veil_directory::extension::hold::OldViews;
 

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fs, io, path::Path, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use veil::env::{
+use veil_env::{
     disk::{FileSystem, Folder, Lock, SegmentFile, ShortSegments, SimulatedFiles, StoredFile},
     executor,
 };

@@ -8,16 +8,16 @@ use std::{
 };
 
 use redb::{ReadableDatabase as _, TableHandle as _};
-use veil::{
-    consensus::{LOG_FORMAT, SNAPSHOT_FORMAT, SQL_FORMAT},
-    directory::DUMP_FORMAT,
-    node::CONFIG_FORMAT,
-    peer::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, Library, PARTIAL_FORMAT, set_damaged_aside},
+use veil_consensus::{LOG_FORMAT, SNAPSHOT_FORMAT, SQL_FORMAT};
+use veil_crypto::{
+    ContentKey,
     seal::{SEALED_IMAGE_FORMAT, SealedFile},
-    types::ContentKey,
-    user::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT},
 };
+use veil_directory::DUMP_FORMAT;
+use veil_node::CONFIG_FORMAT;
+use veil_peer::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, Library, PARTIAL_FORMAT, set_damaged_aside};
 use veil_types::StoredFormat;
+use veil_user::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT};
 
 use super::{Release, TIMEOUT, edit, files, releases};
 
@@ -208,7 +208,7 @@ fn a_newer_sealed_image_is_not_set_aside_as_damaged() {
         (release.read("lake.png"), [&b"veIl"[..], &[SEALED_IMAGE_FORMAT.written as u8 + 1]].concat());
     let newer =
         [&plain[..33], &[0, 0, 0, 1], &mark, &crc32fast::hash(&mark).to_be_bytes(), &plain[33..]].concat();
-    library.put(veil::types::ImageId(9), "newer", &newer).unwrap();
+    library.put(veil_types::ImageId(9), "newer", &newer).unwrap();
     let before = files(library.folder());
     assert_eq!(set_damaged_aside(&library, TIMEOUT).unwrap(), []);
     assert_eq!(files(library.folder()), before);

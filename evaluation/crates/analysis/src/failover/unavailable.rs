@@ -149,7 +149,6 @@ impl Unavailable {
     }
 
     /// The upper bound of the longest outage without a fault, ms.
-    #[doc(hidden)]
     pub fn noise_ms(&self) -> Option<f64> {
         self.noise.map(|noise| noise.worst.at_most_ms().unwrap_or(noise.worst.at_least_ms()))
     }

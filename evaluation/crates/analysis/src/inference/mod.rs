@@ -11,8 +11,6 @@ mod resolution;
 pub use bootstrap::{quantile, quantile_ratio};
 pub use interval::{Interval, geometric_mean, mean};
 pub use paired::{centre, more_in_pairs};
-#[expect(deprecated, reason = "it is still offered")]
-pub use rare::more_often;
 pub use rare::more_runs;
 pub use resolution::{noise, smallest_change};
 

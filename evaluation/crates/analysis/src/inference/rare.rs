@@ -1,15 +1,6 @@
 //! Tests for events that are too rare for a ratio.
 
-use statrs::distribution::{Binomial, DiscreteCDF as _, Hypergeometric};
-
-/// The probability that `head` or more of all events fall into the second of two equally long times, if they are
-/// equally frequent in both (Przyborowski and Wilenski, "Homogeneity of results in testing samples from Poisson series",
-/// 1940).
-#[deprecated(note = "events that come in bursts are no Poisson counts; use `more_in_pairs`")]
-pub fn more_often(base: u64, head: u64) -> f64 {
-    let Some(fewer) = head.checked_sub(1) else { return 1.0 };
-    Binomial::new(0.5, base.saturating_add(head)).map_or(1.0, |events| events.sf(fewer))
-}
+use statrs::distribution::{DiscreteCDF as _, Hypergeometric};
 
 /// The probability that `head` or more of the runs in which something happened are on the second of two sides with so many
 /// `runs` each, if it is equally frequent on both (Fisher, "Statistical Methods for Research Workers", 1934).
@@ -22,14 +13,6 @@ pub fn more_runs(base: usize, head: usize, runs: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    #[expect(deprecated, reason = "it is still offered")]
-    fn one_more_may_be_chance_and_ten_more_are_not() {
-        for (base, head, p) in [(0, 0, 1.0), (3, 0, 1.0), (0, 1, 0.5), (0, 10, 1.0 / 1024.0), (1, 1, 0.75)] {
-            assert!((more_often(base, head) - p).abs() < 1e-9, "{base} {head}: {}", more_often(base, head));
-        }
-    }
 
     #[test]
     fn what_happens_in_all_runs_of_one_side_is_no_chance() {

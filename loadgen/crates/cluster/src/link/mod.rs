@@ -33,10 +33,8 @@ use veil_types::NodeId;
 use self::{pump::pump, traffic::Counters};
 
 pub use proxy::Proxy;
-#[doc(hidden)]
 pub use proxy::lead_to;
 pub use shape::{Quality, Shape};
-#[doc(hidden)]
 pub use traffic::{Ending, OpenConnection, Traffic};
 
 /// The minimum time after which TCP retransmits a lost packet (Linux).
@@ -46,7 +44,6 @@ pub const RETRANSMISSION: Duration = Duration::from_millis(200);
 const CATCH_UP: Duration = Duration::from_millis(2);
 
 /// How long a listener waits after it could not accept a connection, as when the run has too many open files.
-#[doc(hidden)]
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 /// A link from one node to another. The opposite direction is another link.
@@ -72,7 +69,6 @@ impl Links {
     }
 
     /// The same links, but with this quality even without a fault.
-    #[doc(hidden)]
     pub fn usually(self, usual: Quality) -> Self {
         Self { usual, ..self }
     }
@@ -85,13 +81,11 @@ impl Links {
     }
 
     /// The lanes of a connection along this link: from the caller, and back to it.
-    #[doc(hidden)]
     pub fn lanes(&self, (from, to): DirectedLink) -> Option<(Lane, Lane)> {
         self.lane((from, to)).zip(self.lane((to, from)))
     }
 
     /// The same for a probe of the run, which does not count as [`Traffic`].
-    #[doc(hidden)]
     pub fn probe_lanes(&self, link: DirectedLink) -> Option<(Lane, Lane)> {
         let (mut there, mut back) = self.lanes(link)?;
         there.line.counters = Arc::default();
@@ -100,7 +94,6 @@ impl Links {
     }
 
     /// What faults have done to the connections along a link; `None` if it is unknown.
-    #[doc(hidden)]
     pub fn traffic(&self, link: DirectedLink) -> Option<Traffic> {
         self.links.get(&link).map(|(_, line)| line.counters.lock().traffic)
     }
@@ -126,7 +119,6 @@ impl Links {
     }
 
     /// See [`LinkControl::drop_connections`](crate::LinkControl::drop_connections).
-    #[doc(hidden)]
     pub fn drop_connections(&self, (from, to): DirectedLink, ending: Ending) {
         for (_, line) in [(from, to), (to, from)].iter().filter_map(|link| self.links.get(link)) {
             line.counters.lock().drop_connections(ending);
@@ -134,7 +126,6 @@ impl Links {
     }
 
     /// How many bytes were sent along all links between nodes.
-    #[doc(hidden)]
     pub fn carried(&self) -> u64 {
         let between = self.links.iter().filter(|((from, to), _)| *from != OUTSIDE && *to != OUTSIDE);
         between.map(|(_, (_, line))| line.carried.load(Ordering::Relaxed)).sum()
@@ -194,7 +185,6 @@ impl Lane {
     }
 
     /// Waits until the link is not cut. Returns `false` if the links are gone, because the run is over.
-    #[doc(hidden)]
     pub async fn passable(&mut self) -> bool {
         self.shape.wait_for(|shape| !shape.is_cut()).await.is_ok()
     }
@@ -213,7 +203,6 @@ impl Lane {
 ///
 /// # Errors
 /// If the connection was broken. Callers then have to reset both ends.
-#[doc(hidden)]
 pub async fn lead(
     (caller_reads, caller_writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
     (callee_reads, callee_writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
@@ -231,7 +220,6 @@ pub async fn lead(
 }
 
 /// Waits until either direction is reset, because a connection needs both.
-#[doc(hidden)]
 pub async fn reset(there: &mut Lane, back: &mut Lane) {
     tokio::select! {
         () = there.reset() => {}

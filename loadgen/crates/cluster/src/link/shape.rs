@@ -29,7 +29,6 @@ impl Shape {
     }
 
     /// Whether any fault acts on the link.
-    #[doc(hidden)]
     pub fn has_fault(&self) -> bool {
         self.is_cut() || !self.qualities.is_empty()
     }

@@ -51,7 +51,6 @@ impl Part {
     }
 
     /// The number of parts.
-    #[doc(hidden)]
     pub fn parts(self) -> u32 {
         self.of
     }

@@ -78,10 +78,8 @@ pub struct Flow {
     /// Its default weight.
     pub weight: u32,
     /// The share of its users who leave it early.
-    #[doc(hidden)]
     pub abandon: f64,
     /// Before which steps they can.
-    #[doc(hidden)]
     pub exits: Vec<usize>,
     /// Whether it precedes the load, instead of being part of it.
     pub is_once: bool,

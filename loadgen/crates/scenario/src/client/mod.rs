@@ -116,19 +116,14 @@ pub struct Client {
     /// Whether the operation `status` names the leader.
     pub has_status: bool,
     /// Whether a client may turn to other nodes than its own.
-    #[doc(hidden)]
     pub fails_over: bool,
     /// The time limits outside the load.
-    #[doc(hidden)]
     pub timeouts: Timeouts,
     /// The settings of HTTP templates.
-    #[doc(hidden)]
     pub http: HttpSettings,
     /// The requests of the load, if they have the user's own names.
-    #[doc(hidden)]
     pub named: Option<NamedRequests>,
     /// The flows, by name.
-    #[doc(hidden)]
     pub flows: BTreeMap<&'static str, Flow>,
 }
 
@@ -265,27 +260,23 @@ impl Client {
     }
 
     /// Whether a flow must end within some time of the last heal.
-    #[doc(hidden)]
     pub fn has_deadlines(&self) -> bool {
         self.flows.values().any(|flow| flow.deadline().is_some())
     }
 
     /// Where a flow may not do what its author thinks.
-    #[doc(hidden)]
     pub fn flow_warnings(&self, is_closed_loop: bool) -> Vec<String> {
         let Driving::Http(requests) = &self.driving else { return Vec::new() };
         flow::warnings(&self.flows, requests, &self.http.headers, is_closed_loop)
     }
 
     /// The flow of the load that has this name.
-    #[doc(hidden)]
     pub fn flow(&self, name: &str) -> Option<&Flow> {
         self.flows.get(name).filter(|flow| !flow.is_once)
     }
 
     /// Whether a template of this name is an operation of the workload or of the run, and not only there for the values
     /// that it saves.
-    #[doc(hidden)]
     pub fn is_standard(&self, name: &str) -> bool {
         self.named.is_none() && functions().contains(&name)
     }

@@ -106,28 +106,20 @@ pub struct Request {
     /// What responses mean. The first rule that fits applies.
     pub responses: Vec<Response>,
     /// Instead of a body, a file that is sent as it is.
-    #[doc(hidden)]
     pub body_file: Option<PathBuf>,
     /// Whether the body is compressed.
-    #[doc(hidden)]
     pub gzip: bool,
     /// The values that a client keeps from a successful response. They render as JSON.
-    #[doc(hidden)]
     pub save: Vec<(String, Template)>,
     /// Instead of a body, a form.
-    #[doc(hidden)]
     pub form: Option<Form>,
     /// What a response must be like.
-    #[doc(hidden)]
     pub expect: Expectation,
     /// Whether redirects are followed.
-    #[doc(hidden)]
     pub redirects: bool,
     /// The headers that are not sent, in lower case.
-    #[doc(hidden)]
     pub omitted_headers: Vec<String>,
     /// The weight that the scenario gives it.
-    #[doc(hidden)]
     pub weight: Option<u32>,
     pub(crate) idempotent: Option<bool>,
 }
@@ -154,7 +146,6 @@ pub struct Response {
     /// Its result, which renders as JSON.
     pub value: Option<Template>,
     /// If the response is a wrong answer, what that means; it may be empty. The outcome is then unknown.
-    #[doc(hidden)]
     pub violation: Option<String>,
 }
 
@@ -305,7 +296,6 @@ pub(super) fn expectation(item: &Item) -> Result<Expectation, Invalid> {
 
 impl Request {
     /// Whether its method is one that changes something.
-    #[doc(hidden)]
     pub fn may_write(&self) -> bool {
         !matches!(&*self.method, "GET" | "HEAD" | "OPTIONS")
     }
@@ -363,7 +353,6 @@ impl Request {
     }
 
     /// The templates of what is sent.
-    #[doc(hidden)]
     pub fn templates(&self) -> impl Iterator<Item = &Template> {
         self.headers
             .iter()
@@ -374,13 +363,11 @@ impl Request {
     }
 
     /// The names of the values that it saves.
-    #[doc(hidden)]
     pub fn saved(&self) -> impl Iterator<Item = &str> {
         self.save.iter().map(|(name, _)| name.as_str())
     }
 
     /// The expressions on its response.
-    #[doc(hidden)]
     pub fn expressions(&self) -> impl Iterator<Item = &Template> {
         let rules = self.responses.iter().flat_map(|rule| rule.when.iter().chain(&rule.value));
         rules.chain(&self.expect.conditions).chain(self.save.iter().map(|(_, value)| value))

@@ -29,7 +29,6 @@ pub fn table() -> Vec<Row> {
 
 impl Row {
     /// Where it can be injected into Veil's nodes, commands, images and Compose services: `yes`, `no`, or the drivers.
-    #[doc(hidden)]
     pub fn support(&self) -> [String; 4] {
         let columns: [(_, &[Driver]); 4] = [
             (NodeKind::Veil, &Driver::ALL),
@@ -51,7 +50,6 @@ impl Row {
     }
 
     /// What the fault needs of its target, apart from a driver that can inject it.
-    #[doc(hidden)]
     pub fn restrictions(&self) -> Vec<String> {
         let Some(kind) = FaultKind::named(self.name) else { return Vec::new() };
         let mut all = Vec::from_iter(kind.capability().restriction().map(str::to_owned));

@@ -366,13 +366,11 @@ impl Node {
     }
 
     /// Whether the run gives each node a network namespace. Containers have theirs from the engine.
-    #[doc(hidden)]
     pub fn is_isolated(&self) -> bool {
         self.is_isolated && self.source == Source::Commands
     }
 
     /// Whether the nodes are already running, so that the run neither starts nor ends them.
-    #[doc(hidden)]
     pub fn is_running(&self) -> bool {
         !self.addresses.is_empty()
     }
@@ -383,13 +381,11 @@ impl Node {
     }
 
     /// How long a node may take to get ready.
-    #[doc(hidden)]
     pub fn ready_timeout(&self) -> Duration {
         self.ready_timeout
     }
 
     /// Whether every node is told its own data folder, `{{ data }}`.
-    #[doc(hidden)]
     pub fn uses_data_folder(&self) -> bool {
         let uses = |settings: &Settings, commands: &Option<Vec<Vec<Template>>>| {
             let named = settings.env.iter().chain(&settings.files).map(|(_, template)| template);
@@ -401,13 +397,11 @@ impl Node {
     }
 
     /// Leaves out `prepare`, which an earlier run has done. The scenario is still written with it.
-    #[doc(hidden)]
     pub fn skip_prepare(&mut self) {
         self.prepare = None;
     }
 
     /// Whether there is a `[node.replace]`.
-    #[doc(hidden)]
     pub fn has_replacement(&self) -> bool {
         self.replacement.is_some()
     }

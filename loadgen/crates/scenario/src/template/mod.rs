@@ -44,13 +44,11 @@ pub struct TemplateError {
 
 impl TemplateError {
     /// Whether a value is missing, and nothing else is wrong.
-    #[doc(hidden)]
     pub fn is_undefined(&self) -> bool {
         self.is_undefined
     }
 
     /// Whether the template is wrong whatever a service answers, as with an unknown filter.
-    #[doc(hidden)]
     pub fn is_mistake(&self) -> bool {
         self.is_mistake
     }
@@ -140,13 +138,11 @@ impl Template {
     }
 
     /// The template that stands for exactly this text.
-    #[doc(hidden)]
     pub fn literal(text: &str) -> Self {
         Self::compile(Place::Text, "a text", &Self::escape(text)).expect("it has no placeholder")
     }
 
     /// A template that renders as exactly this text.
-    #[doc(hidden)]
     pub fn escape(text: &str) -> String {
         let mut escaped = String::new();
         for (at, c) in text.char_indices() {
@@ -165,25 +161,21 @@ impl Template {
     }
 
     /// Its text.
-    #[doc(hidden)]
     pub fn source(&self) -> &str {
         &self.source
     }
 
     /// The text of an expression.
-    #[doc(hidden)]
     pub fn as_written(&self) -> &str {
         as_written(&self.source)
     }
 
     /// Whether it uses this placeholder.
-    #[doc(hidden)]
     pub fn uses(&self, placeholder: &str) -> bool {
         self.placeholders.iter().any(|name| name == placeholder)
     }
 
     /// The fields of a placeholder that it names with a dot.
-    #[doc(hidden)]
     pub fn fields_of<'a>(&'a self, placeholder: &'a str) -> impl Iterator<Item = &'a str> {
         self.fields
             .iter()
@@ -191,7 +183,6 @@ impl Template {
     }
 
     /// Whether it may render differently with the same placeholders.
-    #[doc(hidden)]
     pub fn varies(&self) -> bool {
         VARYING.iter().any(|name| self.uses(name)) || self.source.replace(' ', "").contains("|random")
     }
@@ -209,7 +200,6 @@ impl Template {
     ///
     /// # Errors
     /// As for [`Self::render`].
-    #[doc(hidden)]
     pub fn render_in(&self, contexts: &[&Json], random: &mut u64) -> Result<String, TemplateError> {
         let values = self.placeholders.iter().filter_map(|name| {
             let value = contexts.iter().find_map(|context| context.get(name))?;

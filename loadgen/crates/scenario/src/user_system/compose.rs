@@ -69,14 +69,12 @@ impl Custom {
     }
 
     /// Whether the services of its Compose project can reach other hosts.
-    #[doc(hidden)]
     pub fn egress(&self) -> Egress {
         let stated = self.node.compose.as_ref().map_or(Egress::Denied, |read| read.egress);
         self.node.source.project().map_or(Egress::Allowed, |_| Egress::imposed().unwrap_or(stated))
     }
 
     /// Whether its Compose project writes to the originals of bind mounts and external volumes.
-    #[doc(hidden)]
     pub fn shares_data(&self) -> bool {
         self.node.source.project().is_some()
             && self.node.compose.as_ref().is_some_and(|read| read.external == External::Shared)
@@ -86,7 +84,6 @@ impl Custom {
     ///
     /// # Errors
     /// If a template of `node.env` cannot be filled in.
-    #[doc(hidden)]
     pub fn compose(&self) -> Result<Option<ComposeOptions>, TemplateError> {
         // The source is public, and may have been changed since it was read.
         let Some((file, services)) = self.node.source.project() else { return Ok(None) };

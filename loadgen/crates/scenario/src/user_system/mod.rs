@@ -40,22 +40,16 @@ pub struct Custom {
     /// What they are asked.
     pub workload: Workload,
     /// The programs of the workload `commands`.
-    #[doc(hidden)]
     pub commands: Option<Commands>,
     /// The user's own checks.
-    #[doc(hidden)]
     pub checks: Vec<Check>,
     /// The databases that rules read.
-    #[doc(hidden)]
     pub databases: Vec<Database>,
     /// The rules for their data.
-    #[doc(hidden)]
     pub data_rules: Vec<DataRule>,
     /// What no member may log.
-    #[doc(hidden)]
     pub logs: LogRules,
     /// Whether programs get a file for assertions.
-    #[doc(hidden)]
     pub collects_assertions: bool,
     verbatim: Table,
 }
@@ -70,19 +64,16 @@ impl Custom {
     ///
     /// # Errors
     /// If a variable is not set.
-    #[doc(hidden)]
     pub fn check_vars(&self) -> Result<(), TemplateError> {
         self.verbatim.get("vars").map_or(Ok(()), |vars| resolve("vars", vars).map(drop))
     }
 
     /// What its operations are called.
-    #[doc(hidden)]
     pub fn operation_names(&self) -> OperationNames {
         OperationNames::new(self.workload.model, self.client.named.as_ref())
     }
 
     /// The flows among its operations.
-    #[doc(hidden)]
     pub fn flow_loads(&self) -> BTreeMap<OperationId, FlowLoad> {
         let names = self.operation_names();
         let flows = names.own().filter_map(|(id, name)| {
@@ -99,14 +90,12 @@ impl Custom {
     }
 
     /// Whether a check reads the results of named operations, which are otherwise not recorded.
-    #[doc(hidden)]
     pub fn keeps_results(&self) -> bool {
         !ModelSpec::of(self.workload.model).is_checked()
             && self.checks.iter().any(|check| check.reads_history)
     }
 
     /// The operations whose answers a response rule examines, or a client program with its own operations.
-    #[doc(hidden)]
     pub fn judged_operations(&self) -> Vec<&'static str> {
         match &self.client.driving {
             Driving::Http(requests) => {
@@ -144,7 +133,6 @@ impl Custom {
     }
 
     /// Whether it states rules of its own, so that each of its runs has properties.
-    #[doc(hidden)]
     pub fn has_rules(&self) -> bool {
         self.commands.is_some()
             || !self.checks.is_empty()

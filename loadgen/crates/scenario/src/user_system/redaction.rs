@@ -23,13 +23,11 @@ impl Custom {
     }
 
     /// Its secrets, and those that it takes from the environment.
-    #[doc(hidden)]
     pub fn secrets(&self) -> Secrets {
         self.tables().secrets()
     }
 
     /// What must not be in the output of its programs, also before Compose has resolved its project.
-    #[doc(hidden)]
     pub fn mask(&self) -> Mask {
         let mut secrets = self.secrets().with_inherited();
         if let Ok(Some(project)) = self.compose() {
@@ -42,13 +40,11 @@ impl Custom {
     }
 
     /// Whether the data of its nodes may have secrets, or come from the user's volumes.
-    #[doc(hidden)]
     pub fn has_private_data(&self) -> bool {
         self.node.source.project().is_some() || !self.secrets().is_empty()
     }
 
     /// Adds the secrets of its Compose project to its [own](Self::secrets). `config` is the resolved configuration.
-    #[doc(hidden)]
     pub fn discover_secrets(&mut self, project: &ComposeOptions, config: &serde_json::Value) {
         let found = self.secrets().of_project(project, config);
         let vars = self.verbatim.entry("vars").or_insert_with(|| toml::Table::new().into());

@@ -18,7 +18,6 @@ use crate::{
 
 impl Custom {
     /// The placeholders for the node with this index. `addresses` has the host and the ports of each node.
-    #[doc(hidden)]
     pub fn context(&self, addresses: &[Address], index: usize) -> Json {
         self.context_among(self.describe_all(addresses), index)
     }
@@ -46,7 +45,6 @@ impl Custom {
     ///
     /// # Errors
     /// If a template cannot be filled in.
-    #[doc(hidden)]
     pub fn launch(
         &self,
         command: &[Template],
@@ -65,7 +63,6 @@ impl Custom {
     ///
     /// # Errors
     /// If a template cannot be filled in.
-    #[doc(hidden)]
     pub fn preparation(&self) -> Result<(Option<Launch>, BTreeMap<String, String>), TemplateError> {
         let context = json!({ "vars": self.vars(), "scenario": self.folder.to_string_lossy() });
         let prepare =
@@ -78,7 +75,6 @@ impl Custom {
     ///
     /// # Errors
     /// If a template cannot be filled in.
-    #[doc(hidden)]
     pub fn render(
         &self,
         placements: &[Placement],
@@ -142,13 +138,11 @@ impl Custom {
     }
 
     /// The commands of its own faults, and of membership changes.
-    #[doc(hidden)]
     pub fn actions(&self) -> &[ActionCommand] {
         &self.node.actions
     }
 
     /// What such a command knows of each node that the run has started.
-    #[doc(hidden)]
     pub fn describe_placed(
         &self,
         placements: &[Placement],
@@ -168,13 +162,11 @@ impl Custom {
     }
 
     /// The same of nodes of which only the addresses are known.
-    #[doc(hidden)]
     pub fn describe_all(&self, addresses: &[Address]) -> Vec<Json> {
         addresses.iter().enumerate().map(|(index, address)| self.describe(index, address)).collect()
     }
 
     /// The placeholders of such a command. `target` and `leader` are indexes of `nodes`.
-    #[doc(hidden)]
     pub fn action_context(&self, nodes: &[Json], target: usize, leader: Option<usize>) -> Json {
         let mut context = self.context_among(nodes.to_vec(), target);
         if let Some(leader) = leader {
@@ -187,7 +179,6 @@ impl Custom {
     ///
     /// # Errors
     /// If the template of an address does not give one.
-    #[doc(hidden)]
     pub fn endpoints(&self) -> Result<Vec<Endpoint>, AddressError> {
         let context = json!({ "vars": self.vars() });
         let endpoint = |address: &Template| {

@@ -47,7 +47,6 @@ pub(crate) fn is_verbatim(model: Model, key: &str) -> bool {
 
 impl Workload {
     /// The values of [`Self::isolation`].
-    #[doc(hidden)]
     pub const ISOLATIONS: &[&str] = &[
         "read-uncommitted",
         "read-committed",

@@ -137,7 +137,7 @@ impl Counts {
         self.ended[outcome as usize]
     }
 
-    #[doc(hidden)]
+    /// `ended` is in the order of [`OutcomeKind::ALL`].
     pub fn new(in_flight: u64, ended: [u64; OutcomeKind::ALL.len()]) -> Self {
         Self { in_flight, ended }
     }

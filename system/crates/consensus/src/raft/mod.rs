@@ -1,7 +1,5 @@
 //! A replicated log that uses Raft. This module adapts openraft, which nothing outside it uses.
 
-#[doc(hidden)]
-pub mod deprecated;
 mod election;
 mod encoding;
 mod error;

@@ -116,14 +116,12 @@ impl ClusterKeys {
 
     /// Authenticates a message that only this cluster will check. Each `purpose` has a key of its own. Tags are compared
     /// in constant time.
-    #[doc(hidden)]
     pub fn tag(&self, purpose: &'static str, message: &[u8]) -> blake3::Hash {
         blake3::keyed_hash(&blake3::derive_key(purpose, &self.secret), message)
     }
 
     /// Encrypts a message that only this cluster will read. As in SIV, the nonce is derived from the message, so equal
     /// messages give equal bytes.
-    #[doc(hidden)]
     pub fn encrypt(&self, mut message: Vec<u8>) -> Vec<u8> {
         let tag = self.tag("veil 2027-01-02 cluster message nonces v1", &message);
         let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| tag.as_bytes()[at]);
@@ -134,7 +132,6 @@ impl ClusterKeys {
     }
 
     /// Undoes [`Self::encrypt`]. `None` if the bytes were changed, or are from another cluster.
-    #[doc(hidden)]
     pub fn decrypt(&self, encrypted: &[u8]) -> Option<Vec<u8>> {
         let (nonce, rest) = encrypted.split_first_chunk()?;
         let nonce = Nonce::assume_unique_for_key(*nonce);

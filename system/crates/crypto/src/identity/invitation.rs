@@ -41,7 +41,6 @@ pub struct InvitationId([u8; 32]);
 
 impl InvitationId {
     /// The smallest and the largest possible id, for ranges.
-    #[doc(hidden)]
     pub const BOUNDS: (Self, Self) = (Self([0; 32]), Self([0xff; 32]));
 
     /// The bytes of the id.

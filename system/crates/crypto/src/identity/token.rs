@@ -56,7 +56,6 @@ pub struct SessionId([u8; 32]);
 
 impl SessionId {
     /// The smallest and the largest possible id, for ranges.
-    #[doc(hidden)]
     pub const BOUNDS: (Self, Self) = (Self([0; 32]), Self([0xff; 32]));
 
     /// The bytes of the id.

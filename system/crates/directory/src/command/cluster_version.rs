@@ -46,7 +46,6 @@ impl Action {
     }
 
     /// The version that the cluster must have before this is appended to the log.
-    #[doc(hidden)]
     pub fn required_version(&self) -> u16 {
         match self {
             // The leader has asked every member instead.
@@ -82,7 +81,6 @@ impl Directory {
     }
 
     /// Refuses a request that needs a higher cluster version.
-    #[doc(hidden)]
     pub fn require_version(&self, version: u16) -> Result<(), Refusal> {
         at_least(VERSION_FIELD, self.cluster_version.into(), version.into())
     }
@@ -90,7 +88,6 @@ impl Directory {
 
 impl Refusal {
     /// Whether the request needs a higher cluster version.
-    #[doc(hidden)]
     pub fn needs_upgrade(&self) -> bool {
         matches!(self, Self::TooLittle { field, .. } if field == VERSION_FIELD)
     }

@@ -177,7 +177,6 @@ impl Directory {
     ///
     /// # Errors
     /// If the directory would refuse one of them.
-    #[doc(hidden)]
     pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
         let at_ms = self.clock_ms;
         let loss = ExtensionRecord::Restored(Restored { taken_ms: at_ms, at_ms: now_ms.max(at_ms) });

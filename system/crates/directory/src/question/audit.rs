@@ -64,8 +64,7 @@ pub struct ImageSummary {
 }
 
 impl ImageSummary {
-    // Public because a release had it.
-    #[doc(hidden)]
+    /// The summary of an image of the directory.
     pub fn new(image: ImageId, record: &crate::Image) -> Self {
         let grants = record.grants.iter().map(|(viewer, grant)| (viewer.clone(), grant.left, grant.used));
         Self { image, owner: record.owner.clone(), digest: record.digest, grants: grants.collect() }

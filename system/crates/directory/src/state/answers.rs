@@ -71,7 +71,6 @@ impl Payer {
 
 /// A rate at which requests do not exhaust a limit. From a quarter of the limit on, the rest has to last until the answers
 /// so far have expired.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pace {
     /// The share that has this limit; `None` for all together.

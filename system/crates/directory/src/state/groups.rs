@@ -47,7 +47,6 @@ impl Directory {
     }
 
     /// Whether `user` has blocked `other`.
-    #[doc(hidden)]
     pub fn has_blocked(&self, user: &UserName, other: &UserName) -> bool {
         self.blocked.contains(&(user.clone(), other.clone()))
     }

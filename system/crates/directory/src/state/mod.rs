@@ -24,7 +24,6 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
-#[doc(hidden)]
 pub use self::answers::Pace;
 pub use self::{
     answers::in_time,

@@ -160,7 +160,6 @@ impl Directory {
     }
 
     /// The time of the newest request with a remembered answer, in milliseconds since the Unix epoch.
-    #[doc(hidden)]
     pub fn newest_request_ms(&self) -> Option<u64> {
         self.answers.newest_ms()
     }

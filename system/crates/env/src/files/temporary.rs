@@ -57,10 +57,12 @@ impl TemporaryFile {
         Ok(Self { place: place.to_owned(), file, name, unfinished })
     }
 
+    /// The open file.
     pub fn file(&mut self) -> &mut File {
         &mut self.file
     }
 
+    /// Sets its permissions.
     pub fn set_mode(&self, mode: u32) -> io::Result<()> {
         self.file.set_permissions(Permissions::from_mode(mode))
     }

@@ -139,7 +139,6 @@ pub fn parse(text: &str) -> Result<String, NoAddress> {
 }
 
 /// The entries of a list of hosts or addresses, as it is typed or read from a file with `$(cat FILE)`.
-#[doc(hidden)]
 pub fn entries(list: &str) -> Vec<String> {
     let list = veil_types::text::normal(list);
     let lines = list.split(['\n', '\r']).filter(|line| !line.trim_start().starts_with('#'));

@@ -6,7 +6,6 @@ pub mod iroh;
 pub mod loopback;
 mod pipes;
 mod tcp;
-#[doc(hidden)]
 pub mod tls;
 
 use std::{io, os::fd::AsFd, time::Duration};

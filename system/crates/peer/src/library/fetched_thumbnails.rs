@@ -32,7 +32,6 @@ pub struct FetchedThumbnails {
 
 impl Library {
     /// The thumbnails that were fetched from others.
-    #[doc(hidden)]
     pub fn fetched_thumbnails(&self) -> FetchedThumbnails {
         FetchedThumbnails { folder: self.hidden().join(FOLDER), limit: MAX_BYTES / MAX_THUMBNAIL_BYTES }
     }

@@ -107,7 +107,6 @@ pub fn adopt_outputs(me: &LoggedIn, library: &Library) {
 
 impl Library {
     /// Claims space for a photo before it is sealed. Afterwards, refusing its file would lose the only copy.
-    #[doc(hidden)]
     pub fn room_to_seal(&self, photo: &[u8]) -> Result<Room, UserError> {
         // An estimate for the standard cover, with a thumbnail and the original.
         let bytes = (1 << 20) + 6 * photo.len();

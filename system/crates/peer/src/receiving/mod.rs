@@ -10,5 +10,4 @@ pub(super) mod quota;
 pub(super) mod restoring;
 pub(super) mod reversal;
 mod spare;
-#[doc(hidden)]
 pub mod thumbnails;

@@ -5,5 +5,4 @@ pub(super) mod answers;
 pub(super) mod delivery;
 pub(crate) mod outbox;
 pub(super) mod serving;
-#[doc(hidden)]
 pub mod undelivered;

@@ -33,7 +33,6 @@ pub trait Source: Send + Sync {
     fn failed(&self, _error: &SourceError) {}
 
     /// Whether a file of this length may be stored. It is asked before any piece is.
-    #[doc(hidden)]
     fn admits(&self, _length: u64) -> bool {
         true
     }

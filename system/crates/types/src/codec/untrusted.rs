@@ -20,7 +20,6 @@ pub const GROWTH: usize = 16;
 /// Bytes of memory that every message may use.
 pub const ROOM: usize = 64 << 10;
 /// Maximum nesting depth. Real messages are far below it.
-#[doc(hidden)]
 pub const DEPTH: usize = 64;
 
 /// What was expected, if an enum has no variant with the number that was read.

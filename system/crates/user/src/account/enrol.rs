@@ -82,7 +82,6 @@ impl LoggedIn {
     }
 
     /// Takes the key that another device has handed over, if the cluster answers.
-    #[doc(hidden)]
     pub async fn follow_key(&self) -> Result<(), UserError> {
         let is_paired = self.home.identity(&self.user)?.is_some_and(|identity| identity.is_paired);
         if !is_paired && !self.home.next_key_path(&self.user).exists() {
@@ -95,7 +94,6 @@ impl LoggedIn {
     }
 
     /// Makes sure that no other device uses this session, even if an earlier release has started it.
-    #[doc(hidden)]
     pub async fn enrolled(mut self) -> Result<Self, UserError> {
         let is_first = self.home.identity(&self.user)?.is_none();
         let device = if is_first { self.device() } else { self.impatient_device().await };

@@ -67,7 +67,6 @@ impl Device {
     }
 
     /// Prepares a login. If the cluster knows the user by an earlier key, it was restored, and the change is repeated.
-    #[doc(hidden)]
     pub async fn reconcile_key(&self, user: &UserName) -> Result<Option<Repeated>, UserError> {
         if self.fetch_key(user).await? {
             return Ok(None);

@@ -100,7 +100,6 @@ impl Device {
 
 impl LoggedIn {
     /// The user's devices. An older cluster knows only those that have a session.
-    #[doc(hidden)]
     pub async fn devices(&self) -> Result<DeviceList, ClientError> {
         let account = match self.client.query(Devices { user: self.user.clone() }).timeout(self.timeout).await
         {
@@ -120,7 +119,6 @@ impl LoggedIn {
     }
 
     /// Replaces the key, and removes the password, the recovery code, and the devices that the plan does not keep.
-    #[doc(hidden)]
     pub async fn lock_out(&self, plan: &LockOutPlan) -> Result<(), UserError> {
         self.device().fetch_key(&self.user).await?;
         // The key of an interrupted change may still take effect, so it is used. But a copy of this folder may have it.
@@ -142,7 +140,6 @@ impl LoggedIn {
     }
 
     /// Locks out all other devices. This one gets a new secret and session, because a copy of its home folder has the old.
-    #[doc(hidden)]
     pub async fn lock_out_others(&mut self) -> Result<(), UserError> {
         self.home.renew_identity(&self.user)?;
         self.log_in_again().await?;
@@ -151,7 +148,6 @@ impl LoggedIn {
     }
 
     /// Whether this device has the user's current key, as far as the cluster can tell.
-    #[doc(hidden)]
     pub async fn has_key(&self, devices: &DeviceList) -> Result<bool, UserError> {
         let is_enrolled = devices.own != self.session.token.id();
         Ok(self.home.key(&self.user)?.is_some()

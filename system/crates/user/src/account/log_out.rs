@@ -13,7 +13,6 @@ pub(super) const ABANDONED: &str = "abandoned";
 
 impl LoggedIn {
     /// Deletes the session from this device, although the cluster has not ended it.
-    #[doc(hidden)]
     pub fn abandon_session(&self) -> Result<(), UserError> {
         self.home.forget_session(&self.user)?;
         let id = serde_json::json!(self.session.token.id()).to_string();

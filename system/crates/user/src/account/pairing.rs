@@ -58,7 +58,6 @@ impl PairingCode {
     }
 
     /// Whether it is a recovery code, which locks out all other devices when it is used.
-    #[doc(hidden)]
     pub fn is_recovery(&self) -> bool {
         self.is_recovery
     }
@@ -151,7 +150,6 @@ impl LoggedIn {
     }
 
     /// Makes a recovery code, which replaces an earlier one. It is not stored on this device.
-    #[doc(hidden)]
     pub async fn recovery_code(&self, authority: Fingerprint) -> Result<PairingCode, UserError> {
         self.follow_key().await?;
         self.device().recovery_code(&self.user, authority, Some(&self.home.own_key(&self.user)?)).await
@@ -178,7 +176,6 @@ impl Device {
     }
 
     /// Makes a recovery code, with the user's key or as an operator.
-    #[doc(hidden)]
     pub async fn recovery_code(
         &self,
         user: &UserName,

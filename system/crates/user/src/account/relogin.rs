@@ -25,7 +25,6 @@ impl LoggedIn {
     ///
     /// # Errors
     /// [`UserError::NotLoggedIn`] if the user is to stay logged out, and [`ClientError::NotProven`] if the key is refused.
-    #[doc(hidden)]
     pub async fn relogin(&self, when: Relogin) -> Result<Self, UserError> {
         let me = self.device().logged_in(Some(self.user.clone())).await?;
         let sessions = me.client.sessions(me.user.clone()).timeout(me.timeout).await;

@@ -294,7 +294,6 @@ impl LoggedIn {
     }
 
     /// Who can open these images of the user now.
-    #[doc(hidden)]
     pub async fn access(&self, images: &[ImageId]) -> Result<Access, ClientError> {
         let mut routes = BTreeMap::<_, Route>::new();
         for grant in self.photo_grants(images).await?.into_iter().filter(|grant| grant.left > 0) {
@@ -357,7 +356,6 @@ impl LoggedIn {
     }
 
     /// The access to these images of the user, after a change.
-    #[doc(hidden)]
     pub async fn remaining(&self, images: &[ImageId], focus: Focus) -> Remaining {
         let mut duplicates = Access::default();
         let mut access = self.access(images).await;
@@ -384,7 +382,6 @@ impl LoggedIn {
     }
 
     /// The same for the user's images of which a group has views left, or else for all of them.
-    #[doc(hidden)]
     pub async fn remaining_of_all(&self, group: Option<&GroupName>, focus: Focus) -> Remaining {
         let access = async {
             let images: Vec<_> = self.own_images().await?.iter().map(|line| line.image).collect();
@@ -405,7 +402,6 @@ impl LoggedIn {
 
     /// The same for the images of changes that were made, and `others` that the user meant. `None` if no own image is
     /// concerned.
-    #[doc(hidden)]
     pub async fn remaining_after(&self, changes: &[QueuedChange], others: &[ImageId]) -> Option<Remaining> {
         let set = || changes.iter().filter_map(QueuedChange::views_set);
         let mut images: BTreeSet<_> = set().map(|(image, ..)| image).chain(others.iter().copied()).collect();
@@ -425,7 +421,6 @@ impl LoggedIn {
     }
 
     /// Why the user has no views left of these images of others, as far as that is known.
-    #[doc(hidden)]
     pub async fn endings(&self, images: &[ImageId]) -> BTreeMap<ImageId, Ending> {
         let grants = self.photo_grants(images).await.unwrap_or_default();
         let ending = |grants: &[PhotoGrant]| {
@@ -437,7 +432,6 @@ impl LoggedIn {
     }
 
     /// A refusal in words. The cluster sends the same one for revoked views as for used ones, as programs expect.
-    #[doc(hidden)]
     pub async fn explain(&self, refusal: &Refusal) -> String {
         let Refusal::QuotaUsedUp { image, viewer } = refusal else { return refusal.to_string() };
         match self.endings(&[*image]).await.get(image) {

@@ -14,7 +14,6 @@ use crate::{LoggedIn, QueuedChange, Settled, Submitted, UserError};
 impl LoggedIn {
     /// Makes grants and revocations, and the answer that ends an approval, all or none. If the cluster is too old for
     /// that or does not answer, they are [submitted one by one](Self::submit_all), as other changes are.
-    #[doc(hidden)]
     pub async fn submit_together(
         &self,
         changes: &[QueuedChange],

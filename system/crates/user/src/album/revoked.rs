@@ -122,7 +122,6 @@ impl LoggedIn {
     }
 
     /// Whether an image may have been taken back from somebody whom its grants do not name.
-    #[doc(hidden)]
     pub async fn has_lost_revocations(&self, image: ImageId) -> Result<bool, ClientError> {
         self.ensure_revocations_hold().await?;
         let grants = self.photo_grants(&[image]).await?;

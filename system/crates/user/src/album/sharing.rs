@@ -220,7 +220,6 @@ impl LoggedIn {
     }
 
     /// The id of one of the user's albums. `None` before cluster version 3.
-    #[doc(hidden)]
     pub async fn album_id(&self, album: &Album) -> Result<Option<AlbumId>, ClientError> {
         let question = FindAlbum { owner: self.user.clone(), name: album.name.clone() };
         match self.client.query(question).timeout(self.timeout).await {
@@ -230,7 +229,6 @@ impl LoggedIn {
     }
 
     /// Gives one of the user's albums a name that none of the others has.
-    #[doc(hidden)]
     pub async fn rename_album(&self, album: &Album, name: &AlbumName) -> Result<(), ClientError> {
         if let Some(id) = self.album_id(album).await? {
             let command = RenameAlbum { owner: self.user.clone(), album: id, name: name.to_string() };

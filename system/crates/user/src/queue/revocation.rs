@@ -197,7 +197,6 @@ impl LoggedIn {
 
 impl Queue {
     /// The revocations that wait, in order.
-    #[doc(hidden)]
     pub fn revocations(&self) -> Result<Vec<QueuedRevocation>, UserError> {
         let path = self.folder.join(NAME);
         match fs::read(&path) {
@@ -210,13 +209,11 @@ impl Queue {
     }
 
     /// Whether no change of any kind waits.
-    #[doc(hidden)]
     pub fn is_empty(&self) -> Result<bool, UserError> {
         Ok(self.waiting()?.is_empty() && self.revocations()?.is_empty())
     }
 
     /// Adds a revocation at the end.
-    #[doc(hidden)]
     pub fn add_revocation(&self, change: Revocation) -> Result<(), UserError> {
         file::change(&self.folder, |content| {
             let mut all = self.revocations()?;
@@ -230,7 +227,6 @@ impl Queue {
     }
 
     /// Like [`Self::cancel`].
-    #[doc(hidden)]
     pub fn cancel_revocation(&self, number: u64) -> Result<Option<QueuedRevocation>, UserError> {
         file::change(&self.folder, |_| {
             let mut all = self.revocations()?;

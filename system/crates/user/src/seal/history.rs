@@ -32,7 +32,6 @@ pub struct PhotoHistory {
 impl LoggedIn {
     /// The history of a photo that is to have this title and these viewers. Before cluster version 3, it has
     /// only what this device has sealed.
-    #[doc(hidden)]
     pub async fn photo_history(
         &self,
         photo: &Photo,
@@ -68,7 +67,6 @@ impl LoggedIn {
     }
 
     /// The user's images of a photo: as it is, and with the opposite choice about metadata.
-    #[doc(hidden)]
     pub async fn images_of(&self, photo: &Photo) -> Result<(Vec<SealedAs>, Vec<SealedAs>), ClientError> {
         let copy = photo.clone();
         let other = on_a_thread(move || copy.other_digest()).await;

@@ -130,7 +130,6 @@ impl Photo {
 
     /// Sets the time with which its image's id begins. Photos are sealed in parallel, and only their ids order those
     /// without a name, so a batch gives each a later time than the one before.
-    #[doc(hidden)]
     #[must_use]
     pub fn queued_at(self, queued_ms: Option<u64>) -> Self {
         Self { queued_ms, ..self }
@@ -180,7 +179,6 @@ impl Photo {
     }
 
     /// The same, but some names are kept even without metadata.
-    #[doc(hidden)]
     pub fn title_keeping(&self, file_name: &str, kept: KeptNames) -> String {
         let is_kept = match kept {
             KeptNames::None => false,
@@ -192,17 +190,18 @@ impl Photo {
 }
 
 /// Which file names become titles although metadata is removed.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub enum KeptNames {
+    /// No name.
     None,
+    /// Names that cannot contain a date or time.
     Undated,
+    /// Every name.
     All,
 }
 
 /// Whether a name may contain a date or time. There are too many ways to write one, so this counts digits and numbers. A
 /// camera's counter has at most five digits.
-#[doc(hidden)]
 pub fn tells_time(name: &str) -> bool {
     const MONTHS: &str =
         "january february march april may june july august september october november december";

@@ -28,7 +28,6 @@ impl LoggedIn {
     }
 
     /// Remembers where a sealed file was written while this device had no library.
-    #[doc(hidden)]
     pub fn note_output(&self, image: ImageId, file: &Path) {
         let link = self.outputs().join(image.to_string());
         let linked = fs::create_dir_all(self.outputs())
@@ -39,7 +38,6 @@ impl LoggedIn {
     }
 
     /// The folder with links to such files, named after their images.
-    #[doc(hidden)]
     pub fn outputs(&self) -> PathBuf {
         self.hints().join("outputs")
     }

@@ -84,7 +84,6 @@ impl Reading {
 
 impl SealedCopy {
     /// For a file that was opened and locked already, such as one that is still being received.
-    #[doc(hidden)]
     pub fn of(path: PathBuf, file: Arc<LockFile>) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self(Reading { path, file, len }))
@@ -94,7 +93,6 @@ impl SealedCopy {
     ///
     /// # Errors
     /// If the file cannot be changed, or its front is not that of a sealed image.
-    #[doc(hidden)]
     pub fn clear_block(&mut self) -> Result<(), CopyError> {
         let Ends { front, tail } = self.0.blank_ends()?;
         self.0.file.write_all_at(&front, 0)?;
@@ -106,7 +104,6 @@ impl SealedCopy {
     ///
     /// # Errors
     /// If the file cannot be changed, or is no sealed image.
-    #[doc(hidden)]
     pub fn put_first_block(&mut self, block: &SignedBlock) -> Result<(), CopyError> {
         let Ends { mut front, .. } = self.0.ends()?.ok_or(StegoError::Recompressed)?;
         let (blank, _) = Front::blank(&mut front)?;

@@ -1,5 +1,5 @@
 //! Sealed images for tests, also those of other crates.
-#![allow(clippy::unwrap_used, reason = "only tests use it")]
+#![allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
 
 use stego::{Cover, png};
 use veil_crypto::{

@@ -16,18 +16,15 @@ use tokio::{
     net::TcpStream,
     time::Instant,
 };
-use veil::{
-    client::{Client, ClientError},
-    codec,
-    consensus::raft::{ClusterAnswer, ClusterRequest},
-    directory::{Action, Actor, Describe, Refusal, SetPassword},
-    identity::{Authority, CertificateRole, PasswordHash},
-    types::RequestId,
-    wire::{
-        client::{Asked, NewImage, Request},
-        connection::Connection,
-        frame::{Envelope, FrameStream, Link, handshake, to_frame},
-    },
+use veil_client::{Client, ClientError};
+use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
+use veil_crypto::identity::{Authority, CertificateRole, PasswordHash};
+use veil_directory::{Action, Actor, Describe, Refusal, SetPassword};
+use veil_types::{RequestId, codec};
+use veil_wire::{
+    client::{Asked, NewImage, Request},
+    connection::Connection,
+    frame::{Envelope, FrameStream, Link, handshake, to_frame},
 };
 
 use super::{
@@ -87,7 +84,7 @@ fn forgeries() -> Vec<ClusterRequest> {
     let set =
         SetPassword { user: name("anna"), password: PasswordHash::of_nobody(), credentials: 0, keep: None };
     let propose = ClusterRequest::Propose {
-        request: RequestId::new(veil::env::system_clock()(), 7),
+        request: RequestId::new(veil_env::system_clock()(), 7),
         actor: Actor::Node,
         action: Action::SetPassword(set),
     };
@@ -280,7 +277,7 @@ async fn who_sends_a_byte_a_second_is_given_up() {
     let term = scene.term().await;
     let address = scene.nodes[0].node.member().client.clone();
     // Before TLS, before the hello, and in the middle of a frame.
-    let before_tls: veil::env::network::BoxedStream = Box::new(TcpStream::connect(&address).await.unwrap());
+    let before_tls: veil_env::network::BoxedStream = Box::new(TcpStream::connect(&address).await.unwrap());
     let before_hello = network(&scene.authority, None).dial(&address).await.unwrap();
     let mut inside = greeted(&scene, 0).await;
     inside.get_mut().write_all(&1_000u32.to_be_bytes()).await.unwrap();

@@ -7,16 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt, future::join_all};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use veil::{
-    client::{ClientError, Credential, NewSession},
-    codec,
-    directory::Refusal,
-    identity::{Password, SessionToken},
-    types::ImageId,
-    wire::{
-        client::{Answer, Asked, NewImage, Request, ServiceError},
-        frame::{Envelope, FrameStream, from_frame, to_frame},
-    },
+use veil_client::{ClientError, Credential, NewSession};
+use veil_crypto::identity::{Password, SessionToken};
+use veil_directory::Refusal;
+use veil_types::{ImageId, codec};
+use veil_wire::{
+    client::{Answer, Asked, NewImage, Request, ServiceError},
+    frame::{Envelope, FrameStream, from_frame, to_frame},
 };
 
 use super::victim::Victim;
@@ -151,9 +148,9 @@ async fn answers_that_nobody_reads_are_not_piled_up() {
             open.push(tokio::spawn(async move {
                 let sending = async {
                     for number in 0..60u128 {
-                        let now = u128::from(veil::env::system_clock()()) << 80;
+                        let now = u128::from(veil_env::system_clock()()) << 80;
                         let request = Request::Seal {
-                            request: veil::types::RequestId(now | connection << 32 | number),
+                            request: veil_types::RequestId(now | connection << 32 | number),
                             image: NewImage::of(name("mallory")),
                             original: original.clone(),
                             time_left_ms: u64::MAX,
@@ -257,7 +254,7 @@ async fn wrong_signatures_shut_nobody_out() {
 async fn wrong_passwords_for_some_shut_no_others_out() {
     Victim::withstands("wrong passwords for three users", async |victim| {
         let password = |text: &str| Credential::Password(Password::try_from(text.to_owned()).unwrap());
-        let operator = victim.client(Some(veil::identity::CertificateRole::Operator));
+        let operator = victim.client(Some(veil_crypto::identity::CertificateRole::Operator));
         for user in ["ben", "one", "two", "three"] {
             let right = Password::try_from(format!("of {user}, right")).unwrap();
             let request = operator.request_id();
@@ -300,7 +297,7 @@ async fn registrations_of_strangers_are_few_and_those_of_operators_are_not() {
         let is_limit = |message: &String| message.starts_with("too many registrations: try again in ");
         assert!(refused.iter().any(is_limit), "{:?}", refused.first());
         // An operator can register any number of users from the same address.
-        let operator = victim.client(Some(veil::identity::CertificateRole::Operator));
+        let operator = victim.client(Some(veil_crypto::identity::CertificateRole::Operator));
         for number in 0..100 {
             let user = format!("y{number}");
             let request = operator.request_id();

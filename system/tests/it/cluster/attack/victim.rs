@@ -19,17 +19,15 @@ use tokio::{
     task::JoinHandle,
     time::Instant,
 };
-use veil::{
-    client::Client,
-    env::{
-        Entropy,
-        network::{BoxedStream, Listener, Network, Tcp},
-    },
-    identity::{Authority, CertificateRole, ClusterKeys, SessionToken},
-    node::{NodeConfig, SealingConfig, TlsFiles},
-    types::Member,
-    wire::frame::{FrameStream, Link, handshake},
+use veil_client::Client;
+use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, SessionToken};
+use veil_env::{
+    Entropy,
+    network::{BoxedStream, Listener, Network, Tcp},
 };
+use veil_node::{NodeConfig, SealingConfig, TlsFiles};
+use veil_types::Member;
+use veil_wire::frame::{FrameStream, Link, handshake};
 
 use crate::cluster::{
     harness::{key, log_in, name, register, soon},
@@ -132,12 +130,12 @@ impl Victim {
         register(&operator, user, soon()).await.unwrap();
         let client = self.client(None);
         let token = client.draw_token();
-        let session = veil::client::NewSession {
+        let session = veil_client::NewSession {
             token: token.clone(),
             device: "test".to_owned(),
             lifetime_ms: 3_600_000,
         };
-        let credential = veil::client::Credential::Key(key(user));
+        let credential = veil_client::Credential::Key(key(user));
         client.log_in(name(user), &credential, &session).deadline(soon()).await.unwrap();
         (client.in_session(token.clone()), token)
     }

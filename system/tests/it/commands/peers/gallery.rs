@@ -3,11 +3,9 @@
 use std::{fs, net::SocketAddr};
 
 use serde_json::Value;
-use veil::{
-    identity::KeyPair,
-    peer::transfer::{Connection, SourceError, TransferRefusal, connect},
-    types::ImageId,
-};
+use veil_crypto::identity::KeyPair;
+use veil_peer::transfer::{Connection, SourceError, TransferRefusal, connect};
+use veil_types::ImageId;
 
 use super::Peer;
 use crate::commands::scene::{Scene, TIMEOUT, until};

@@ -12,13 +12,11 @@ use tokio::{
     net::{TcpListener, TcpStream},
     runtime::{Builder, Runtime},
 };
-use veil::{
-    identity::{KeyPair, PublicKey},
-    peer::transfer::{HashCache, Holding, Holdings, Manifest, Serving, TransferRefusal, accept, serve},
-    types::ImageId,
-    user::Home,
-    wire::frame::to_frame,
-};
+use veil_crypto::identity::{KeyPair, PublicKey};
+use veil_peer::transfer::{HashCache, Holding, Holdings, Manifest, Serving, TransferRefusal, accept, serve};
+use veil_types::ImageId;
+use veil_user::Home;
+use veil_wire::frame::to_frame;
 
 use crate::commands::scene::Scene;
 

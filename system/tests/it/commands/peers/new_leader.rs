@@ -20,7 +20,7 @@ fn a_fetch_waits_until_a_new_leader_knows_who_is_online() {
     signal(&annas, Signal::STOP);
     scene.done(["leader", "transfer", "--operator", scene.operator().to_str().unwrap()]);
     let mut fetch = scene.veil(["fetch", &image, "--user", "ben", "-o", "ben.png", "--timeout", "60s"]);
-    let fetch = fetch.env("RUST_LOG", "veil::peer=debug").stdout(Stdio::null()).stderr(Stdio::piped());
+    let fetch = fetch.env("RUST_LOG", "veil_peer=debug").stdout(Stdio::null()).stderr(Stdio::piped());
     let mut fetching = fetch.spawn().unwrap();
     let mut lines = BufReader::new(fetching.stderr.take().unwrap()).lines().map(Result::unwrap);
     let asks_again = lines.any(|line| line.contains("a new leader does not know yet who has image"));

@@ -17,12 +17,10 @@ use tokio::{
     runtime::{Builder, Runtime},
     time::sleep,
 };
-use veil::{
-    identity::KeyPair,
-    peer::transfer::connect,
-    user::Home,
-    wire::frame::{Link, handshake},
-};
+use veil_crypto::identity::KeyPair;
+use veil_peer::transfer::connect;
+use veil_user::Home;
+use veil_wire::frame::{Link, handshake};
 
 use super::{Peer, seal};
 use crate::commands::scene::{Scene, until};

@@ -3,7 +3,7 @@
 use std::{fs, process::Stdio, thread, time::Duration};
 
 use serde_json::Value;
-use veil::seal::has_location;
+use veil_crypto::seal::has_location;
 
 use super::Peer;
 use crate::commands::scene::{Scene, until};

@@ -34,7 +34,6 @@ macro_rules! models {
 
         impl Model {
             /// In the order in which messages list them.
-            #[doc(hidden)]
             pub const ALL: [Self; SPECS.len()] = [$(Self::$model),*];
         }
 
@@ -88,13 +87,11 @@ impl Model {
     }
 
     /// The operation that a run sends before and after the load, whatever the mix is; `None` if nothing is checked.
-    #[doc(hidden)]
     pub fn probe(self) -> Option<OperationKind> {
         ModelSpec::of(self).probe
     }
 
     /// The name of its operation that is recorded under this kind.
-    #[doc(hidden)]
     pub fn function(self, kind: OperationKind) -> &'static str {
         ModelSpec::of(self).function(kind).map_or(kind.name(), |function| function.name)
     }

@@ -221,10 +221,8 @@ pub struct Workload {
     /// The sum of their balances.
     pub total: u32,
     /// Whether a queue may deliver a message more than once.
-    #[doc(hidden)]
     pub duplicates: bool,
     /// Whether a stale read of a set is a failure.
-    #[doc(hidden)]
     pub linearizable: bool,
 }
 

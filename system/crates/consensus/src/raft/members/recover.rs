@@ -195,13 +195,11 @@ impl Survivor {
     }
 
     /// The entries that record the recovery as a restore at this time, so that devices repeat what was lost.
-    #[doc(hidden)]
     pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
         self.machine.directory.rollback_entries(now_ms, views)
     }
 
     /// The membership follows the `commands`, so that no interrupted recovery can serve without them.
-    #[doc(hidden)]
     pub fn recover_after(mut self, fresh: DiskId, commands: &[LogEntry]) -> Result<(), RecoverError> {
         let state = self.journal.state();
         let before = self.machine.applied;

@@ -4,17 +4,15 @@ use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
 use futures_util::{StreamExt, future::join_all, stream};
 use tokio::time::{Instant, sleep};
-use veil::{
-    client::{Client, ClientError},
-    directory::{
-        AnswerJoin, AnswerRequest, Ask, AskForViews, AskToJoin, Block, CreateGroup, Hex, ImageRecord,
-        MAX_ASKS, MAX_JOIN_REQUESTS, MAX_NOTICES_OF_ONE, MAX_RECORDS, Notice, Quota, Record, Refusal,
-        Restore, SetGrant, SetGroupGrant, Withdraw,
-    },
-    identity::CertificateRole,
-    types::{ContentKey, GroupName, ImageId, Media, UserName},
-    wire::client::PresenceError,
+use veil_client::{Client, ClientError};
+use veil_crypto::{ContentKey, identity::CertificateRole};
+use veil_directory::{
+    AnswerJoin, AnswerRequest, Ask, AskForViews, AskToJoin, Block, CreateGroup, Hex, ImageRecord, MAX_ASKS,
+    MAX_JOIN_REQUESTS, MAX_NOTICES_OF_ONE, MAX_RECORDS, Notice, Quota, Record, Refusal, Restore, SetGrant,
+    SetGroupGrant, Withdraw,
 };
+use veil_types::{GroupName, ImageId, Media, UserName};
+use veil_wire::client::PresenceError;
 
 use super::super::victim::Victim;
 use crate::cluster::{
