@@ -426,12 +426,8 @@ fn append_history(folder: &Path) -> anyhow::Result<ExitCode> {
 
 /// Lays runs over one another, and prints the table in short or as JSON.
 fn overlay(runs: &[PathBuf], out: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
-    let overlay::Made { overlay, html } = show("making the overlay", || overlay::make_lean(runs, out))?;
-    let text = if json {
-        overlay::json::render(&overlay, &html)
-    } else {
-        overlay::terminal::render(&overlay, &html)
-    };
+    let overlay::Made { overlay, html } = show("making the overlay", || overlay::make(runs, out))?;
+    let text = if json { overlay.json(&html) } else { overlay.text(&html) };
     console::print(&text).with_context(|| format!("the overlay is {}", html.display()))?;
     Ok(ExitCode::SUCCESS)
 }

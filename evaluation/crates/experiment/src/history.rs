@@ -7,12 +7,13 @@ use std::{
 
 use evaluation_report::{Folder, ReportError};
 use evaluation_run::escape::cell;
-use loadgen_record::{RecordError, statistics::Distribution, untrusted};
+use loadgen_record::{RecordError, untrusted};
 use ring::digest::{Context, SHA256};
 
-use crate::{
-    gate::{JudgedRun, Metric, Numbers, SetError, identify, run_folders},
-    overlay::{FOLDER, Facts},
+use crate::runs::{
+    Metric, Run, SetError,
+    facts::{FOLDER, Facts},
+    identify, run_folders,
 };
 
 /// Maximum size of a table, bytes.
@@ -71,13 +72,12 @@ pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
         let known = if path.exists() { untrusted::read(&path, MAX_BYTES)? } else { Vec::new() };
         let wrong = |reason| HistoryTableError::Table { path: path.clone(), reason };
         let mut table = Table::read(&known).map_err(wrong)?;
-        // Computing the numbers of a run takes a while, so skip those that are there already.
-        for (_, run) in runs.iter().filter(|(_, run)| !table.names.contains(&name_of(run))) {
-            table.rows.push(JudgedRun::read(run)?);
-        }
-        if !table.rows.is_empty() {
-            let text = table.extended().map_err(wrong)?;
-            Folder::open(folder)?.put(&name, text.as_bytes())?;
+        // Reading a run takes a while, so skip those that are there already.
+        let new = runs.iter().filter(|(_, run)| !table.names.contains(&name_of(run)));
+        let new = new.map(|(_, run)| Run::read(run)).collect::<Result<Vec<_>, _>>()?;
+        if !new.is_empty() {
+            table.migrate().map_err(|error| wrong(error.to_string()))?;
+            Folder::open(folder)?.put(&name, table.extended(&new).as_bytes())?;
         }
         paths.push(path);
     }
@@ -101,15 +101,13 @@ fn name_of(run: &Path) -> String {
     cell(&run.file_name().unwrap_or_default().to_string_lossy())
 }
 
-/// A table, and the rows to add.
+/// A table as it is stored.
 #[derive(Debug)]
 struct Table {
     text: String,
     head: Vec<String>,
     /// The runs that are in it.
     names: BTreeSet<String>,
-    /// The rows of further runs.
-    rows: Vec<JudgedRun>,
 }
 
 impl Table {
@@ -127,75 +125,57 @@ impl Table {
         for row in reader.records() {
             names.extend(row.map_err(|e| e.to_string())?.get(1).map(str::to_owned));
         }
-        Ok(Self { text, head, names, rows: Vec::new() })
+        Ok(Self { text, head, names })
     }
 
-    /// Adds a column to a table of an earlier release, with this cell for the runs that are there.
-    fn add_column(&mut self, name: &str, cell: &str) -> Result<(), csv::Error> {
-        self.head.push(name.to_owned());
-        let mut writer = csv::Writer::from_writer(Vec::new());
-        writer.write_record(&self.head)?;
-        for row in csv::Reader::from_reader(self.text.as_bytes()).records() {
-            writer.write_record(row?.iter().chain([cell]))?;
+    /// Adds the last columns to a table that was begun without them.
+    fn migrate(&mut self) -> Result<(), csv::Error> {
+        for (name, cell) in [(VERDICT, ""), (DEFINITIONS, "1")] {
+            if self.head.is_empty() || self.head.iter().any(|column| column == name) {
+                continue;
+            }
+            self.head.push(name.to_owned());
+            let mut writer = csv::Writer::from_writer(Vec::new());
+            writer.write_record(&self.head)?;
+            for row in csv::Reader::from_reader(self.text.as_bytes()).records() {
+                writer.write_record(row?.iter().chain([cell]))?;
+            }
+            writer.flush()?;
+            self.text = String::from_utf8_lossy(writer.get_ref()).into_owned();
         }
-        writer.flush()?;
-        self.text = String::from_utf8_lossy(writer.get_ref()).into_owned();
         Ok(())
     }
 
-    /// Its text with the further runs. The first run decides which metrics there are; one that a later run lacks is not a
+    /// Its text with further runs. The first run decides which metrics there are; one that a later run lacks is not a
     /// number.
-    fn extended(mut self) -> Result<String, String> {
-        for (name, cell) in [(VERDICT, ""), (DEFINITIONS, "1")] {
-            if !self.head.is_empty()
-                && !self.rows.is_empty()
-                && !self.head.iter().any(|column| column == name)
-            {
-                self.add_column(name, cell).map_err(|e| e.to_string())?;
-            }
-        }
-        let mut writer = csv::Writer::from_writer(self.text.into_bytes());
-        for JudgedRun { numbers: run, verdict, profile, .. } in &self.rows {
-            let numbers = numbers(run);
+    fn extended(mut self, runs: &[Run]) -> String {
+        let mut rows = Vec::new();
+        for cells in runs.iter().map(cells) {
             if self.head.is_empty() {
-                let metrics = numbers.iter().map(|(metric, _)| metric.name(profile.names));
-                self.head = ABOUT
-                    .into_iter()
-                    .map(str::to_owned)
-                    .chain(metrics)
-                    .chain([VERDICT, DEFINITIONS].map(str::to_owned))
-                    .collect();
-                writer.write_record(&self.head).map_err(|e| e.to_string())?;
+                self.head = cells.iter().map(|(column, _)| column.clone()).collect();
+                rows.push(self.head.clone());
             }
-            let value = |column: &String| {
-                if column == VERDICT {
-                    return verdict.name().to_owned();
-                }
-                if column == DEFINITIONS {
-                    return Metric::DEFINITIONS.to_string();
-                }
-                let found = numbers.iter().find(|(metric, _)| metric.name(profile.names) == *column);
-                found.map_or_else(|| "nan".to_owned(), |(_, value)| format!("{value:.6}"))
-            };
-            let commit = run.commit.as_deref().unwrap_or("unknown");
-            let about = [cell(&run.started), name_of(&run.run), cell(commit)];
-            let row = about.into_iter().chain(self.head.iter().skip(ABOUT.len()).map(value));
-            writer.write_record(row).map_err(|e| e.to_string())?;
+            let cells = BTreeMap::from_iter(cells);
+            rows.push(
+                self.head
+                    .iter()
+                    .map(|name| cells.get(name).map_or("nan", String::as_str).to_owned())
+                    .collect(),
+            );
         }
-        let table = writer.into_inner().map_err(|e| e.to_string())?;
-        String::from_utf8(table).map_err(|e| e.to_string())
+        self.text + &evaluation_report::csv::text(rows)
     }
 }
 
-/// All values that a run has one of, and the quantiles of its outages.
-fn numbers(run: &Numbers) -> Vec<(Metric, f64)> {
-    let values = run.values.iter().map(|(metric, value)| (metric.clone(), *value));
-    let outages = run.outages.iter().flat_map(|(kind, outages)| {
-        let outages: Distribution = outages.iter().copied().collect();
-        let both = [(Metric::Outage(kind.clone()), 0.5), (Metric::LongOutage(kind.clone()), 0.99)];
-        both.map(|(metric, q)| outages.quantile(q).map(|ms| (metric, ms)))
-    });
-    values.chain(outages.flatten()).collect()
+/// The row of a run: each cell with the name of its column.
+fn cells(run: &Run) -> Vec<(String, String)> {
+    let commit = run.commit.clone().unwrap_or_else(|| "unknown".to_owned());
+    let about = ABOUT.map(str::to_owned).into_iter().zip([run.started.clone(), run.folder_name(), commit]);
+    let metrics = run.compared().cloned().chain(run.outages().flat_map(|(kind, _)| Metric::outages(kind)));
+    let values =
+        metrics.filter_map(|metric| Some((metric.to_string(), format!("{:.6}", run.value(&metric)?))));
+    let last = [(VERDICT, run.verdict.name().to_owned()), (DEFINITIONS, Metric::DEFINITIONS.to_string())];
+    about.chain(values).chain(last.map(|(name, cell)| (name.to_owned(), cell))).collect()
 }
 
 #[cfg(test)]
@@ -255,35 +235,13 @@ mod tests {
     fn an_older_table_gets_verdicts_and_tells_its_definitions_from_the_new_ones() {
         let folder = tempfile::tempdir().unwrap();
         let table = add(folder.path(), "one", |_| {}).remove(0);
-        let verdict = JudgedRun::read(&folder.path().join("one")).unwrap().verdict.name();
+        let verdict = Run::read(&folder.path().join("one")).unwrap().verdict.name();
         assert!(std::fs::read_to_string(&table).unwrap().ends_with(&format!(",{verdict},2\n")));
         std::fs::write(&table, "time,run,commit,none\nthen,one,abc,1\n").unwrap();
         add(folder.path(), "two", |_| {});
         let text = std::fs::read_to_string(&table).unwrap();
         assert!(text.starts_with("time,run,commit,none,verdict,definitions\nthen,one,abc,1,,1\n"), "{text}");
         assert!(text.ends_with(&format!(",two,fcd257a,nan,{verdict},2\n")), "{text}");
-    }
-
-    #[test]
-    fn an_earlier_run_keeps_its_goodput_unless_it_is_compared_with_a_new_one() {
-        let folder = tempfile::tempdir().unwrap();
-        // Some answers come after the end of the load.
-        let late = |run: &mut RunDirectory| {
-            run.scenario.load.stages[1].length -= std::time::Duration::from_millis(100);
-        };
-        add(folder.path(), "new", late);
-        add(folder.path(), "old", |run| {
-            late(run);
-            run.manifest.version = "0.1.5".to_owned();
-        });
-        let goodput = |names: [&str; 2]| {
-            let mut sides = names.map(|name| vec![JudgedRun::read(&folder.path().join(name)).unwrap()]);
-            JudgedRun::restore_released(&mut sides);
-            sides.map(|side| side[0].numbers.values[&Metric::Goodput])
-        };
-        let today = goodput(["new", "new"]);
-        assert_eq!(goodput(["old", "new"]), today);
-        assert!(goodput(["old", "old"])[0] > today[0]);
     }
 
     #[test]
@@ -295,6 +253,6 @@ mod tests {
     #[test]
     fn a_table_that_a_spreadsheet_has_saved_is_continued_on_a_new_line() {
         let table = Table::read("\u{feff}time,run,commit\r\nnow,one,abc".as_bytes()).unwrap();
-        assert_eq!(table.extended().unwrap(), "time,run,commit\nnow,one,abc\n");
+        assert_eq!(table.extended(&[]), "time,run,commit\nnow,one,abc\n");
     }
 }

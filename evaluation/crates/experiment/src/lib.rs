@@ -3,11 +3,12 @@
 pub mod capacity;
 pub mod child;
 pub mod experiment;
-pub mod gate;
+mod gate;
 pub mod history;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 pub mod overlay;
 pub mod regress;
+pub mod runs;
 pub mod search;
 pub mod simulate;

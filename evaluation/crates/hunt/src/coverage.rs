@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use evaluation_report::table::{Column, Table};
 use loadgen_judge::search::Spread;
 use loadgen_scenario::MemberInfo;
-use maud::{Markup, html};
+use maud::Markup;
 use serde::Serialize;
 
 use crate::{outcome::Hit, strategy::Knowledge};
@@ -103,12 +104,12 @@ impl Coverage {
     }
 
     pub(crate) fn html(&self) -> Markup {
-        html! {
-            div.wide tabindex="0" role="group" aria-label="Faults by member" { table {
-                thead { tr { th scope="col" { "fault" } @for one in &self.0 { th.n scope="col" { (one.label) } } } }
-                tbody { @for kind in self.kinds() { tr { td { (kind) } @for one in &self.0 { td.n { (one.cell(kind)) } } } } }
-            } }
-        }
+        let row = |kind: &'static str| {
+            [kind.to_owned()].into_iter().chain(self.0.iter().map(move |one| one.cell(kind)))
+        };
+        let table = Table::default().columns(Column::Short, ["fault"]);
+        let table = table.columns(Column::Number, self.0.iter().map(|one| &one.label));
+        table.rows(self.kinds().into_iter().map(row)).html("Faults by member")
     }
 
     /// A table with a row for each type, and a column for each member.

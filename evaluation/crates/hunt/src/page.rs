@@ -5,9 +5,9 @@ use std::{
     time::SystemTime,
 };
 
-use evaluation_experiment::search::{LEAST, link};
+use evaluation_experiment::search::LEAST;
 use evaluation_report::{
-    Folder, absences, file,
+    Folder, absences, file, link,
     page::{heading, mark, page},
 };
 use loadgen_cli::RunArgs;

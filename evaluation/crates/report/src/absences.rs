@@ -3,7 +3,7 @@
 use evaluation_analysis::absences::Absences;
 use maud::Markup;
 
-use crate::tables::Table;
+use crate::table::Table;
 
 /// Its heading.
 pub const TITLE: &str = "Answers while a service is away";
@@ -14,5 +14,5 @@ pub(crate) fn table(absences: &Absences) -> Table {
 
 /// Empty if it has no rows.
 pub fn html(absences: &Absences) -> Markup {
-    crate::tables::list(&table(absences), TITLE, "")
+    crate::table::list(&table(absences), TITLE, "")
 }

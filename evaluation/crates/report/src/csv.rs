@@ -255,3 +255,8 @@ pub fn text(rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> St
     }
     String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
 }
+
+/// The same for rows that have as many cells as the header.
+pub fn table<const N: usize>(head: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+    text([head.map(str::to_owned)].into_iter().chain(rows))
+}

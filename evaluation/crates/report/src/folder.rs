@@ -126,6 +126,17 @@ fn failed(path: &Path, source: impl Into<io::Error>) -> ReportError {
     ReportError::Write { path: path.to_owned(), source: source.into() }
 }
 
+/// The relative path from a folder to a file, if the file exists and the path is valid in a link.
+pub fn link(folder: &Path, file: &Path) -> Option<String> {
+    let (from, to) = (folder.canonicalize().ok()?, file.canonicalize().ok()?);
+    let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
+    let mut way: PathBuf = from.components().skip(shared).map(|_| "..").collect();
+    way.extend(to.components().skip(shared));
+    let way = way.to_str()?.to_owned();
+    let harmless = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
+    way.chars().all(harmless).then_some(way)
+}
+
 #[cfg(test)]
 mod tests {
     use std::{fs, os::unix::fs::symlink};

@@ -27,7 +27,8 @@ use crate::{
     page::{anchor, heading, inline, mark, page},
     setup::Setup,
     stages,
-    tables::{self, Request, list},
+    table::list,
+    tables::{self, Request},
     traffic, words,
 };
 

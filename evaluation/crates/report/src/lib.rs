@@ -7,6 +7,7 @@ mod cause;
 pub mod ci;
 pub mod csv;
 mod deprecated;
+pub mod document;
 pub mod environment;
 mod explorer;
 pub mod figure;
@@ -20,6 +21,7 @@ mod properties;
 mod setup;
 mod stages;
 pub mod summary;
+pub mod table;
 mod tables;
 pub mod terminal;
 mod traffic;
@@ -37,7 +39,7 @@ use evaluation_analysis::{
     released,
 };
 use evaluation_run::{RunDirectory, RunDirectoryError};
-pub use folder::{Folder, check_writable};
+pub use folder::{Folder, check_writable, link};
 use loadgen_record::{file as recorded, formats, untrusted};
 
 use self::figure::{Figure, PaintError};
@@ -228,8 +230,22 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     folder.put(file::HTML, html::render(run, assessment, &figures, &logs, &repeat, cause.as_ref()).as_bytes())
 }
 
+/// Writes the plots and the other `files`, each a name and its content, of a report about several runs into `path`.
+///
+/// # Errors
+/// If a file cannot be written.
+pub fn write_files(
+    path: &Path,
+    figures: &[Figure],
+    files: impl IntoIterator<Item = (&'static str, String)>,
+) -> Result<(), ReportError> {
+    let folder = Folder::open(path)?;
+    write_figures(&folder, figures)?;
+    files.into_iter().try_for_each(|(name, text)| folder.put(name, text.as_bytes()))
+}
+
 /// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.
-pub fn write_figures(folder: &Folder, figures: &[Figure]) -> Result<Folder, ReportError> {
+fn write_figures(folder: &Folder, figures: &[Figure]) -> Result<Folder, ReportError> {
     let folder = folder.inner(file::FIGURES)?;
     for figure in figures {
         folder.put(&format!("{}.png", figure.name), &figure.png)?;

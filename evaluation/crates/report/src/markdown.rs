@@ -10,7 +10,8 @@ use loadgen_record::{properties::Property, quantity::thousands};
 use crate::{
     environment::{self, LogCell, NodeColumns},
     stages,
-    tables::{self, Request, Table},
+    table::Table,
+    tables::{self, Request},
     words,
 };
 
@@ -48,7 +49,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
 pub(crate) fn absences(run: &RunDirectory) -> String {
     let mut out = String::new();
     let (mut table, setup) = (crate::absences::table(&Absences::of(run)), crate::setup::Setup::of_run(run));
-    table.rows.iter_mut().flatten().for_each(|cell| *cell = setup.redact(cell));
+    table.rows.iter_mut().flatten().for_each(|cell| cell.text = setup.redact(&cell.text));
     list(&mut out, &table, "");
     out
 }
@@ -213,17 +214,13 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
 }
 
 /// A table, unless it is empty. All its rows are in `file`.
-pub(crate) fn list(out: &mut String, Table { columns, rows, more }: &Table, file: &str) {
-    if rows.is_empty() {
+pub(crate) fn list(out: &mut String, table: &Table, file: &str) {
+    if table.rows.is_empty() {
         return;
     }
-    table(out, columns, columns.len());
-    for cells in rows {
-        row(out, &cells.iter().map(|cell| plain(cell)).collect::<Vec<_>>());
-    }
-    out.push('\n');
-    if *more > 0 {
-        let _ = writeln!(out, "{} more are in `{file}`.\n", thousands(*more as u64));
+    let _ = writeln!(out, "{}", table.markdown());
+    if table.more > 0 {
+        let _ = writeln!(out, "{} more are in `{file}`.\n", thousands(table.more as u64));
     }
 }
 

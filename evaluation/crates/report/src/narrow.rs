@@ -56,19 +56,24 @@ impl Row {
 
 /// The table as text.
 pub fn csv(rows: &[Row]) -> String {
-    let head = ["combination", "figure", "unit", "value", "low", "high", "runs", "note"].map(str::to_owned);
+    let head = ["combination", "figure", "unit", "value", "low", "high", "runs", "note"];
     let rows = rows.iter().map(|row| {
         let [value, low, high] = [row.value, row.low, row.high].map(digits);
         let Row { combination, figure, unit, runs, note, .. } = row.clone();
-        vec![combination, figure, unit.to_owned(), value, low, high, runs.to_string(), note]
+        [combination, figure, unit.to_owned(), value, low, high, runs.to_string(), note]
     });
-    crate::csv::text(std::iter::once(head.into()).chain(rows))
+    crate::csv::table(head, rows)
 }
 
 /// A number with six decimal places; empty if it is missing or infinite.
 pub fn digits(value: Option<f64>) -> String {
     let value = value.filter(|value| value.is_finite());
-    value.map_or_else(String::new, |value| ((value * 1e6).round() / 1e6).to_string())
+    value.map_or_else(String::new, |value| rounded(value).to_string())
+}
+
+/// Six decimal places: ratios close to 1 need them, and no value has more that matter.
+pub fn rounded(value: f64) -> f64 {
+    (value * 1e6).round() / 1e6
 }
 
 /// What the figure `goodput` is in a load with this curve.

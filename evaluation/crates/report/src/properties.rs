@@ -5,7 +5,7 @@ use loadgen_record::{
     quantity::{thousands, time},
 };
 
-use crate::tables::Table;
+use crate::table::Table;
 
 /// The first properties, at most so many.
 pub(crate) fn table(all: &[Property], most: usize) -> Table {
@@ -41,7 +41,7 @@ pub(crate) fn notable(all: &[Execution], most: usize) -> Vec<&Execution> {
 
 /// The same as a table.
 pub(crate) fn executions(all: &[Execution], most: usize) -> Table {
-    let table = Table::of(
+    let mut table = Table::of(
         &["start", "duration", "command", "result", "end of its output"],
         &notable(all, most),
         most,
@@ -55,7 +55,8 @@ pub(crate) fn executions(all: &[Execution], most: usize) -> Table {
             ]
         },
     );
-    Table { more: all.len().saturating_sub(most), ..table }
+    table.more = all.len().saturating_sub(most);
+    table
 }
 
 pub(crate) fn duration(execution: &Execution) -> String {

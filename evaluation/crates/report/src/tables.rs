@@ -12,52 +12,11 @@ use evaluation_analysis::{
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::quantity::{rate, thousands};
 use loadgen_scenario::{Limit, OperationId, client::OperationNames};
-use maud::{Markup, html};
 
-use crate::words::{holds, time};
-
-/// A table with a header.
-pub struct Table {
-    /// The names of the columns.
-    pub columns: &'static [&'static str],
-    /// The cells, row by row.
-    pub rows: Vec<Vec<String>>,
-    /// How many rows are left out.
-    pub more: usize,
-}
-
-impl Table {
-    pub(crate) fn of<T>(
-        columns: &'static [&'static str],
-        all: &[T],
-        most: usize,
-        row: impl Fn(&T) -> Vec<String>,
-    ) -> Self {
-        let mut rows = Vec::from_iter(all.iter().take(most).map(row));
-        // The last column is often for remarks, of which there may be none.
-        let width =
-            columns.len() - usize::from(rows.iter().all(|cells| cells.last().is_some_and(String::is_empty)));
-        rows.iter_mut().for_each(|cells| cells.truncate(width));
-        Self { columns: &columns[..width], rows, more: all.len().saturating_sub(most) }
-    }
-}
-
-/// A table in HTML, unless it is empty. All its rows are in `file`.
-pub(crate) fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Markup {
-    html! {
-        @if !rows.is_empty() {
-            div.wide tabindex="0" role="group" aria-label=(label) { table {
-                thead { tr { @for name in *columns { th scope="col" { (name) } } } }
-                tbody { @for cells in rows { tr {
-                    @for (place, cell) in cells.iter().enumerate() {
-                        @if place + 1 == cells.len() { td.text { (cell) } } @else { td.short { (cell) } }
-                    }
-                } } }
-            } }
-            @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
-        }
-    }
-}
+use crate::{
+    table::Table,
+    words::{holds, time},
+};
 
 /// What the first faults did, at most so many.
 pub fn evidence(run: &RunDirectory, most: usize) -> Table {

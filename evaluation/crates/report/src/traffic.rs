@@ -11,7 +11,10 @@ use loadgen_record::{
 use loadgen_scenario::OutcomeKind;
 use serde::Serialize;
 
-use crate::tables::{self, Request, Table, in_order};
+use crate::{
+    table::Table,
+    tables::{self, Request, in_order},
+};
 
 /// The figures of a flow. Its latency is that of its steps together, without think time.
 #[derive(Serialize)]

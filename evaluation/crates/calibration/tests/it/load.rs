@@ -2,7 +2,7 @@
 
 use evaluation_analysis::assessment::assess;
 use evaluation_calibration::{Latency, Script};
-use evaluation_experiment::gate::{Metric, Numbers};
+use evaluation_experiment::runs::{Metric, Run};
 use evaluation_run::RunDirectory;
 use loadgen_record::quantity::{rate, time};
 use loadgen_scenario::OperationKind;
@@ -48,7 +48,7 @@ fn the_figures_of_a_load_are_those_of_the_system() {
         let reached = ledger.requests.iter().filter(|one| one.received >= WARMUP).count() as f64;
 
         let (json, run) = (outputs.json(), RunDirectory::open(&outputs.folder).unwrap());
-        let regress = Numbers::of(&outputs.folder, &run, &assess(&run)).values;
+        let regress = Run::of(&outputs.folder, &run, &assess(&run));
         let check = |figure: &str, truth: f64, pointer: &str, factor: f64, metric: Option<Metric>| {
             assert_near(figure, outputs.value(figure), truth, 0.0);
             assert_near(
@@ -57,7 +57,9 @@ fn the_figures_of_a_load_are_those_of_the_system() {
                 truth,
                 0.0,
             );
-            metric.into_iter().for_each(|metric| assert_near("regress", regress[&metric], truth, 0.0));
+            metric
+                .into_iter()
+                .for_each(|metric| assert_near("regress", regress.value(&metric).unwrap(), truth, 0.0));
         };
         check("offered", offered, "/offered_per_s", 1.0, None);
         check("goodput", arrived / seconds, "/throughput_per_s", 1.0, Some(Metric::Goodput));
@@ -69,7 +71,7 @@ fn the_figures_of_a_load_are_those_of_the_system() {
             Some(Metric::Answered),
         );
         check("shed", due - reached, "/requests/shed", 1.0, None);
-        check("p50", quantile(0.5), "/latency_ms/p50", 1.0, None);
+        check("p50", quantile(0.5), "/latency_ms/p50", 1.0, Some(Metric::MedianOfAll));
         check("p99", quantile(0.99), "/latency_ms/p99", 1.0, Some(Metric::Tail));
         check("max", quantile(1.0), "/latency_ms/max", 1.0, None);
         assert_eq!(due > reached, sheds);

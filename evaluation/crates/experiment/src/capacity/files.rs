@@ -2,14 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
-    Folder,
+    document,
     figure::{self, CapacityPoint, Figure},
     file,
-    page::{heading, inline, mark, page},
-    write_figures,
+    narrow::digits,
+    page::{heading, inline, page},
+    table::{Cell, Column, Table},
+    write_files,
 };
-use evaluation_run::escape;
 use loadgen_record::quantity::{latency, percent};
 use loadgen_scenario::Metric;
 use maud::html;
@@ -24,16 +26,13 @@ const JSON: &str = "capacity.json";
 pub(super) fn write(summary: &Summary, path: &Path) -> anyhow::Result<PathBuf> {
     let html = path.join(HTML);
     let figures = figures(summary)?;
-    let folder = Folder::open(path)?;
-    write_figures(&folder, &figures)?;
-    folder.put(CSV, csv(&summary.steps).as_bytes())?;
-    folder.put(JSON, json(summary, &html).as_bytes())?;
-    folder.put(HTML, render(summary, &figures).as_bytes())?;
+    let files = [(CSV, csv(&summary.steps)), (JSON, json(summary, &html)), (HTML, render(summary, &figures))];
+    write_files(path, &figures, files)?;
     Ok(html)
 }
 
 pub(super) fn json(summary: &Summary, html: &Path) -> String {
-    let json = serde_json::json!({
+    document::json(&serde_json::json!({
         "format": 1,
         "verdict": summary.verdict.name(),
         "reason": summary.headline,
@@ -46,13 +45,12 @@ pub(super) fn json(summary: &Summary, html: &Path) -> String {
         "warmup_s": summary.plan.warmup.as_secs_f64(),
         "steps": summary.steps,
         "report": veil_types::in_json(html),
-    });
-    escape::json(&format!("{json:#}")) + "\n"
+    }))
 }
 
 fn csv(steps: &[Step]) -> String {
-    type Column = (&'static str, fn(&Figures) -> Option<f64>);
-    const COLUMNS: [Column; 9] = [
+    type Field = (&'static str, fn(&Figures) -> Option<f64>);
+    const COLUMNS: [Field; 9] = [
         ("duration_s", |figures| Some(figures.duration_s)),
         ("throughput", |figures| Some(figures.throughput)),
         ("ok_ratio", |figures| figures.ok_ratio),
@@ -68,8 +66,7 @@ fn csv(steps: &[Step]) -> String {
     let mut rows = vec![Vec::from_iter(head.into_iter().map(str::to_owned))];
     for (place, step) in steps.iter().enumerate() {
         let first = [(place + 1).to_string(), step.rate.to_string(), step.outcome.name().to_owned()];
-        let digits = |value: f64| ((value * 1e6).round() / 1e6).to_string();
-        let figures = COLUMNS.map(|(_, of)| of(&step.figures).map(digits).unwrap_or_default());
+        let figures = COLUMNS.map(|(_, of)| digits(of(&step.figures)));
         let run = step.run.as_deref().and_then(Path::to_str);
         let texts = [step.reason.as_deref(), run].map(|text| text.unwrap_or_default().to_owned());
         rows.push([&first[..], &figures, &texts].concat());
@@ -108,32 +105,32 @@ fn render(summary: &Summary, figures: &[Figure]) -> String {
         table { tbody { @for (label, text) in summary.rows() { tr { th scope="row" { (label) } td { (text) } } } } }
         @for figure in figures { (inline(figure)) }
         (heading("Steps"))
-        div.wide tabindex="0" role="group" aria-label="Steps" { table {
-            thead { tr {
-                @for name in ["step", "offered/s", "throughput/s", "succeeded", "p50 (ms)", "p99 (ms)"] {
-                    th.n scope="col" { (name) }
-                }
-                th scope="col" { "verdict" } th scope="col" { "details" }
-            } }
-            tbody { @for (place, step) in summary.steps.iter().enumerate() { tr {
-                @let class = match step.outcome {
-                    Outcome::Met => "pass",
-                    Outcome::NotMet | Outcome::Violation => "fail",
-                    Outcome::Generator | Outcome::Undecided | Outcome::Invalid => "inconclusive",
-                };
-                td.n { (place + 1) }
-                td.n { (number(step.rate)) }
-                td.n { (number(step.figures.throughput)) }
-                td.n { (percent(step.figures.ok_ratio.unwrap_or(0.0))) }
-                td.n { (latency(step.figures.p50_ms)) }
-                td.n { (latency(step.figures.p99_ms)) }
-                td { (mark(class, &step.outcome.name().replace('_', " "))) }
-                td {
-                    (step.reason.as_deref().unwrap_or_default())
-                    @if let Some(run) = &step.run { " " a href=(run.join(file::HTML).display()) { "report" } }
-                }
-            } } }
-        } }
+        (steps(&summary.steps).html("Steps"))
     };
     page(&format!("{verdict}: capacity of {}", summary.name), &body, None)
+}
+
+fn steps(steps: &[Step]) -> Table {
+    let rows = steps.iter().zip(1u32..).map(|(step @ Step { figures, .. }, place)| {
+        let verdict = match step.outcome {
+            Outcome::Met => Verdict::Pass,
+            Outcome::NotMet | Outcome::Violation => Verdict::Fail,
+            Outcome::Generator | Outcome::Undecided | Outcome::Invalid => Verdict::Inconclusive,
+        };
+        let report = step.run.as_ref().map(|run| run.join(file::HTML).display().to_string());
+        let rates = [place.to_string(), number(step.rate), number(figures.throughput)];
+        let answers =
+            [percent(figures.ok_ratio.unwrap_or(0.0)), latency(figures.p50_ms), latency(figures.p99_ms)];
+        rates.into_iter().chain(answers).map(Cell::from).chain([
+            Cell::mark(step.outcome.name().replace('_', " "), verdict),
+            step.reason.clone().unwrap_or_default().into(),
+            Cell::link(if report.is_some() { "report" } else { "" }, report),
+        ])
+    });
+    Table::default()
+        .columns(Column::Number, ["step", "offered/s", "throughput/s", "succeeded", "p50 (ms)", "p99 (ms)"])
+        .columns(Column::Short, ["verdict"])
+        .columns(Column::Text, ["details"])
+        .columns(Column::Short, ["run"])
+        .rows(rows)
 }

@@ -4,21 +4,25 @@ use std::path::Path;
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
-    Folder,
     ci::{Outcome, Suite},
-    figure, write_figures,
+    document::Format,
+    figure, write_files,
 };
 use indicatif::ProgressBar;
 use loadgen_console as console;
 
 use super::{
+    files,
     index::{self, Index},
-    measure::Measured,
-    page,
-    report::{Made, file},
-    table,
+    report::Made,
+    table::{self, Measured},
 };
-use crate::gate::unlike;
+use crate::runs::facts::{differences, in_words};
+
+/// The report for people.
+const HTML: &str = "experiment.html";
+/// The table for CI summaries.
+const MARKDOWN: &str = "experiment.md";
 
 /// Makes the report of every run of an experiment, and one of all together.
 ///
@@ -44,19 +48,15 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
         progress.inc(1);
     }
     progress.finish_and_clear();
-    if let Some(first) = measured.first() {
-        let differences = |run: &Measured| {
-            Some(unlike(&first.circumstances, &run.circumstances)).filter(|found| !found.is_empty())
-        };
-        if let Some(differences) = measured.iter().find_map(differences) {
-            anyhow::bail!("these runs cannot be compared: {}", differences.join("; "));
-        }
+    for Measured { run, .. } in &measured {
+        let found = differences(&measured[0].run.circumstances, &run.circumstances);
+        anyhow::ensure!(found.is_empty(), "these runs cannot be compared: {}", in_words(&found));
     }
     let missing = index.runs.len() - recorded.len();
-    let any = |verdict| measured.iter().any(|run| run.verdict == verdict);
+    let any = |verdict| measured.iter().any(|one| one.run.verdict == verdict);
     let verdict = Verdict::of(any(Verdict::Fail), missing > 0 || any(Verdict::Inconclusive));
     let made = Made {
-        html: folder.join(file::HTML),
+        html: folder.join(HTML),
         verdict,
         suites: suites(&index.name, &measured, missing),
         name: index.name,
@@ -64,7 +64,10 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
         measured,
         missing,
     };
-    write(&made, folder)?;
+    let figures = figure::experiment(&made.lines(), made.caveat())?;
+    let pages = [(MARKDOWN, Format::Markdown), (HTML, Format::Html)];
+    let pages = pages.map(|(name, format)| (name, made.render(format, &figures)));
+    write_files(folder, &figures, files::tables(&made).into_iter().chain(pages))?;
     Ok(made)
 }
 
@@ -82,20 +85,6 @@ fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
         });
     let verdict = Outcome::Undecided(format!("{missing} runs are still missing"));
     suites.chain((missing > 0).then(|| Suite { name: name.to_owned(), verdict, cases: Vec::new() })).collect()
-}
-
-fn write(made: &Made, path: &Path) -> anyhow::Result<()> {
-    let figures = figure::experiment(&made.lines(), made.caveat())?;
-    let folder = Folder::open(path)?;
-    write_figures(&folder, &figures)?;
-    folder.put(file::FIGURES, made.figures().as_bytes())?;
-    folder.put(file::LOAD, made.load().as_bytes())?;
-    folder.put(file::RUNS, made.runs().as_bytes())?;
-    folder.put(file::OUTAGES, made.outages().as_bytes())?;
-    folder.put(file::TASKS, made.tasks().as_bytes())?;
-    folder.put(file::MARKDOWN, page::markdown(made).as_bytes())?;
-    folder.put(file::HTML, page::html(made, &figures, path).as_bytes())?;
-    Ok(())
 }
 
 #[cfg(test)]
@@ -125,11 +114,12 @@ mod tests {
         };
         let figures = figure::experiment(&made.lines(), made.caveat()).unwrap();
         assert!(!figures.is_empty());
-        assert_eq!(made.outages().lines().count(), 1 + 20, "a head and twenty kills");
+        let (_, outages) = files::tables(&made).into_iter().find(|(name, _)| *name == "outages.csv").unwrap();
+        assert_eq!(outages.lines().count(), 1 + 20, "a head and twenty kills");
         for figure in &figures {
             assert!(figure.caption.contains("closed loop"), "{}: {}", figure.name, figure.caption);
         }
-        for text in [made.text(), page::markdown(&made), page::html(&made, &[], Path::new("."))] {
+        for text in [made.text(), made.render(Format::Markdown, &[]), made.render(Format::Html, &[])] {
             assert!(text.contains("closed loop"), "{text}");
         }
     }

@@ -1,10 +1,9 @@
 //! Experiments: scenarios that stand for many runs. An experiment is a folder of ordinary run directories with an index,
 //! and one report about all of them.
 
+mod files;
 mod index;
 mod make;
-mod measure;
-mod page;
 mod report;
 mod table;
 

@@ -1,38 +1,24 @@
-//! The report of an experiment, as text, JSON and tables.
+//! The report of an experiment, for people and as JSON.
 
 use std::path::PathBuf;
 
-use evaluation_analysis::{curve::Repeated, verdict::Verdict};
+use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
     ci::{Outcome, Suite},
-    figure::{self, Line, NodeTasks},
-    narrow::{self, digits},
+    document::{self, Document, Format},
+    figure::{self, Figure, Line, MAX_TRACES},
+    file, link, narrow,
+    page::inline,
+    table::{Cell, Column, Table},
     terminal,
 };
-use evaluation_run::escape::{self, line};
+use loadgen_record::quantity::counted;
+use maud::html;
 
 use super::{
-    measure::{Measured, Quantity},
-    table::{self, Row},
+    files,
+    table::{self, Measured, Row},
 };
-
-/// Names of the files.
-pub(super) mod file {
-    /// The report for people.
-    pub(crate) const HTML: &str = "experiment.html";
-    /// The table for CI summaries.
-    pub(crate) const MARKDOWN: &str = "experiment.md";
-    /// The figures of each combination.
-    pub(crate) const FIGURES: &str = "experiment.csv";
-    /// The results of each combination under each load.
-    pub(crate) const LOAD: &str = "load.csv";
-    /// The figures of each run.
-    pub(crate) const RUNS: &str = "runs.csv";
-    /// The outage after each fault.
-    pub(crate) const OUTAGES: &str = "outages.csv";
-    /// The sealing tasks of each node over time.
-    pub(crate) const TASKS: &str = "tasks.csv";
-}
 
 /// The report of an experiment.
 #[derive(Debug)]
@@ -52,19 +38,18 @@ pub struct Made {
 
 impl Made {
     /// `policies: 6 combinations, 18 runs`.
-    pub(super) fn title(&self) -> String {
-        let count = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
-        let (combinations, runs) = (self.rows.len(), self.measured.len());
-        format!("{}: {}, {}", self.name, count(combinations, "combination"), count(runs, "run"))
+    fn title(&self) -> String {
+        let (combinations, runs) = (self.rows.len() as u64, self.measured.len() as u64);
+        format!("{}: {}, {}", self.name, counted(combinations, "combination"), counted(runs, "run"))
     }
 
     /// A caveat about latencies, if those of any run are easily misunderstood.
     pub(super) fn caveat(&self) -> Option<&'static str> {
-        self.measured.iter().find_map(|run| run.caveat)
+        self.measured.iter().find_map(|one| one.run.caveat)
     }
 
     /// Why the runs do not pass, most serious first: the name of each such run, and its first reason.
-    pub(super) fn reasons(&self) -> Vec<String> {
+    fn reasons(&self) -> Vec<String> {
         let mut reasons: Vec<(bool, String)> = Vec::new();
         for Suite { name, verdict, .. } in &self.suites {
             if let Outcome::Failed(why) | Outcome::Undecided(why) = verdict {
@@ -81,13 +66,8 @@ impl Made {
         self.rows.iter().map(|row| row.line.clone()).collect()
     }
 
-    /// The name of the plot that answers the experiment's question, and that answer.
-    pub(super) fn answer(&self) -> Option<(&'static str, String)> {
-        figure::answer(&self.lines())
-    }
-
     /// What readers of the table must know.
-    pub(super) fn legend(&self) -> &'static str {
+    fn legend(&self) -> &'static str {
         match self.rows.iter().any(Row::has_losses) {
             true => "The warm-up is left out. Latency is that of the successful requests.",
             false => "The warm-up is left out.",
@@ -95,7 +75,7 @@ impl Made {
     }
 
     /// The title, after the first reason why the runs do not pass.
-    pub(super) fn headline(&self) -> String {
+    fn headline(&self) -> String {
         match &self.reasons()[..] {
             [] => self.title(),
             [reason] => format!("{reason}; {}", self.title()),
@@ -104,9 +84,9 @@ impl Made {
     }
 
     /// Notes that readers need before they read the figures.
-    pub(super) fn warnings(&self) -> Vec<String> {
+    fn warnings(&self) -> Vec<String> {
         let missing = (self.missing > 0).then(|| format!("{} runs are still missing", self.missing));
-        let incomplete = self.measured.iter().filter_map(|run| {
+        let incomplete = self.measured.iter().filter_map(|Measured { run, .. }| {
             Some(format!("{} is not complete, and does not count: {}", run.name, run.interrupted.as_ref()?))
         });
         missing.into_iter().chain(incomplete).chain(self.caveat().map(str::to_owned)).collect()
@@ -114,30 +94,76 @@ impl Made {
 
     /// The report as text for a terminal.
     pub(super) fn text(&self) -> String {
+        let plot = figure::answer(&self.lines()).map(|(plot, _)| plot);
+        self.render(Format::Terminal, &[]) + &terminal::files(plot, files::FIGURES, &self.html)
+    }
+
+    /// The report for people. A page begins with the first of the `figures`.
+    pub(super) fn render(&self, format: Format, figures: &[Figure]) -> String {
+        let (title, verdict) = (self.title(), self.verdict.name());
+        Document::write(format, &title, |out| {
+            if format != Format::Html {
+                out.heading(1, &format!("{verdict}: {}", self.headline()));
+                out.list(&self.warnings());
+                figure::answer(&self.lines()).inspect(|(_, answer)| out.result(answer));
+                out.table("Metrics by combination", &self.combinations());
+                return out.note(self.legend());
+            }
+            let warnings = [self.reasons(), self.warnings()].concat();
+            out.heading(1, &title);
+            out.html(&html! {
+                div class={ "verdict " (verdict) } {
+                    b { (verdict) }
+                    @if !warnings.is_empty() { ul { @for warning in &warnings { li { (warning) } } } }
+                }
+                @if let Some(lead) = figures.first() { div.lead { (inline(lead)) } }
+            });
+            out.heading(2, "Combinations");
+            out.table("Metrics by combination", &self.combinations());
+            out.html(&html! { p.quiet {
+                (self.legend()) " Every combination ran once, in random order, before any ran again. Ranges are 95 % confidence "
+                "intervals, which assume independent runs. A single run has none."
+                @if self.rows.len() > MAX_TRACES {
+                    " Plots with a colour for each combination show the first " (MAX_TRACES) ", because more cannot be told apart."
+                }
+            } });
+            if figures.len() > 1 {
+                out.heading(2, "Figures");
+                out.figures(&figures[1..]);
+            }
+            out.heading(2, "Runs");
+            out.table("Runs", &self.runs());
+        })
+    }
+
+    fn combinations(&self) -> Table {
         let columns = table::columns(&self.rows);
-        // The first column is repeated in each block of a wide table, so it is short.
-        let head = ["", "combination", "runs", "verdict"].map(str::to_owned).into_iter();
-        let mut cells: Vec<Vec<String>> = vec![head.chain(columns.iter().map(ToString::to_string)).collect()];
-        cells.extend(self.rows.iter().zip(1..).map(|(row, number): (_, u32)| {
-            let name = if self.rows.len() > 26 { number.to_string() } else { row.line.letter.to_string() };
-            let values = columns.iter().map(|quantity| row.value(quantity));
-            [name, row.line.label.clone(), row.runs.to_string(), row.verdicts.clone()]
-                .into_iter()
-                .chain(values)
-                .collect()
-        }));
-        let warnings: String =
-            self.warnings().iter().map(|warning| format!("  - {}\n", line(warning))).collect();
-        let verdict = self.verdict.name();
-        let (plot, answer) = self.answer().unzip();
-        format!(
-            "{verdict}: {}\n{warnings}\n{}{}\n  {}\n{}",
-            line(&self.headline()),
-            answer.map(|answer| terminal::labelled(&[("result", answer)]) + "\n").unwrap_or_default(),
-            terminal::table(&cells),
-            self.legend(),
-            terminal::files(plot, file::FIGURES, &self.html),
-        )
+        let rows = self.rows.iter().enumerate().map(|(place, row)| {
+            // A terminal repeats the first column in each block of a wide table, so it is short.
+            let letter = if self.rows.len() > 26 { (place + 1).to_string() } else { row.line.letter.into() };
+            let about = [row.line.label.clone(), row.runs.to_string(), row.verdicts.clone()].map(Cell::from);
+            let values = columns.iter().map(|metric| Cell::interval(row.value(metric), row.interval(metric)));
+            [Cell::trace(letter, place)].into_iter().chain(about).chain(values)
+        });
+        Table::default()
+            .columns(Column::Short, [""])
+            .columns(Column::Text, ["combination"])
+            .columns(Column::Number, ["runs"])
+            .columns(Column::Short, ["verdict"])
+            .columns(Column::Number, &columns)
+            .rows(rows)
+    }
+
+    fn runs(&self) -> Table {
+        let rows = self.measured.iter().map(|Measured { run, settings, .. }| {
+            let report = self.html.parent().and_then(|folder| link(folder, &run.path.join(file::HTML)));
+            [
+                Cell::link(&run.name, report),
+                table::name(settings).into(),
+                Cell::mark(run.verdict.name(), run.verdict),
+            ]
+        });
+        Table::default().columns(Column::Text, ["run", "combination", "verdict"]).rows(rows)
     }
 
     /// The report as JSON for scripts.
@@ -151,7 +177,7 @@ impl Made {
             let figures: Vec<_> = figures.collect();
             serde_json::json!({ "name": row.line.label, "runs": row.runs, "verdicts": row.verdicts, "figures": figures })
         });
-        let told = serde_json::json!({
+        document::json(&serde_json::json!({
             "format": 1,
             "experiment": self.name,
             "verdict": self.verdict.name(),
@@ -159,113 +185,6 @@ impl Made {
             "html": self.html.to_string_lossy(),
             "missing": self.missing,
             "combinations": combinations.collect::<Vec<_>>(),
-        });
-        escape::json(&format!("{told:#}\n"))
+        }))
     }
-
-    pub(super) fn figures(&self) -> String {
-        narrow::csv(&Vec::from_iter(self.rows.iter().flat_map(Row::narrow)))
-    }
-
-    pub(super) fn load(&self) -> String {
-        let head = [
-            "combination",
-            "offered",
-            "answered",
-            "low",
-            "high",
-            "p50_ms",
-            "p99_ms",
-            "p50_low_ms",
-            "p50_high_ms",
-            "p99_low_ms",
-            "p99_high_ms",
-            "throughput",
-            "throughput_low",
-            "throughput_high",
-            "errors_percent",
-            "scheduled",
-        ];
-        let cells = |figure: Option<&Repeated>| {
-            let (low, high) = figure.and_then(|figure| figure.interval.bounds).unzip();
-            [figure.map(Repeated::value), low, high].map(digits)
-        };
-        let rows = self.rows.iter().flat_map(|row| {
-            row.line.curve.points.iter().map(move |point| {
-                let [answered, low, high] = cells(Some(&point.answered));
-                let [p50, p50_low, p50_high] = cells(point.p50_ms.as_ref());
-                let [p99, p99_low, p99_high] = cells(point.p99_ms.as_ref());
-                let [throughput, throughput_low, throughput_high] = cells(Some(&point.throughput));
-                let [errors, ..] = cells(point.errors.as_ref());
-                let [offered, scheduled] = [Some(point.offered), Some(point.rate)].map(digits);
-                [
-                    row.line.label.clone(),
-                    offered,
-                    answered,
-                    low,
-                    high,
-                    p50,
-                    p99,
-                    p50_low,
-                    p50_high,
-                    p99_low,
-                    p99_high,
-                    throughput,
-                    throughput_low,
-                    throughput_high,
-                    errors,
-                    scheduled,
-                ]
-            })
-        });
-        csv(head, rows)
-    }
-
-    pub(super) fn runs(&self) -> String {
-        let rows = self.measured.iter().flat_map(|run| {
-            let is_new = |quantity: &Quantity| matches!(quantity, Quantity::Peak | Quantity::Median);
-            run.values
-                .iter()
-                .filter(move |(quantity, _)| !(run.has_first_definitions && is_new(quantity)))
-                .map(move |(quantity, value)| {
-                    let (name, unit) = (table::name(&run.settings), quantity.unit().to_owned());
-                    [
-                        run.name.clone(),
-                        name,
-                        quantity.to_string(),
-                        unit,
-                        digits(Some(*value)),
-                        run.verdict.name().to_owned(),
-                    ]
-                })
-        });
-        csv(["run", "combination", "figure", "unit", "value", "verdict"], rows)
-    }
-
-    pub(super) fn outages(&self) -> String {
-        let rows = self.measured.iter().flat_map(|run| {
-            run.outages.iter().flat_map(move |(fault, outages)| {
-                outages.iter().map(move |outage| {
-                    let name = table::name(&run.settings);
-                    [run.name.clone(), name, fault.clone(), digits(Some(*outage))]
-                })
-            })
-        });
-        csv(["run", "combination", "fault", "unavailable_ms"], rows)
-    }
-
-    pub(super) fn tasks(&self) -> String {
-        let rows = self.rows.iter().flat_map(|row| {
-            row.line.tasks.iter().flat_map(move |NodeTasks { node, tasks }| {
-                tasks.iter().map(move |(at_s, tasks)| {
-                    [row.line.label.clone(), node.to_string(), digits(Some(*at_s)), digits(Some(*tasks))]
-                })
-            })
-        });
-        csv(["combination", "node", "at_s", "tasks"], rows)
-    }
-}
-
-fn csv<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    evaluation_report::csv::text([head.map(str::to_owned)].into_iter().chain(rows))
 }

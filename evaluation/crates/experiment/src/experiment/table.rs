@@ -1,24 +1,79 @@
 //! The figures of each combination over all its runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use evaluation_analysis::{
     curve::{Curve, Repeated},
     inference::{Interval, quantile},
+    load::Step,
 };
 use evaluation_report::{
-    figure::{DowntimeContext, Line},
+    Made,
+    ci::{self, Suite},
+    figure::{DowntimeContext, Line, NodeTasks},
     narrow, words,
 };
 use loadgen_record::{quantity::rate, statistics::Distribution};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
-use super::measure::{Measured, Quantity};
-use crate::gate::{Metric, show::number};
+use crate::runs::{Metric, Quantile, Run, Time};
 
 /// The number of resamples that show how much a quantile varies.
 const RESAMPLES: usize = 2_000;
+/// What an experiment says about the faults of each type.
+const OF_FAULTS: [(Time, Quantile); 5] = [
+    (Time::Downtime, Quantile::P50),
+    (Time::Downtime, Quantile::P99),
+    (Time::DowntimeAtMost, Quantile::P50),
+    (Time::Noise, Quantile::P50),
+    (Time::LaterOutage, Quantile::Max),
+];
+
+/// One run of an experiment: its row, its combination, and what plots and CI systems need besides.
+#[derive(Debug, Clone)]
+pub(super) struct Measured {
+    pub(super) run: Run,
+    /// The number of its combination.
+    pub(super) combination: usize,
+    /// The keys of the matrix with their values.
+    pub(super) settings: BTreeMap<String, String>,
+    /// The results of checks and limits.
+    pub(super) suite: Suite,
+    /// The nodes that vote, and the workers.
+    size: (u32, u32),
+    /// The steps of the load, without warm-up.
+    steps: Vec<Step>,
+    /// The sealing tasks of each node, running and waiting, second by second.
+    tasks: Vec<NodeTasks>,
+}
+
+impl Measured {
+    pub(super) fn of(
+        combination: usize,
+        settings: BTreeMap<String, String>,
+        path: &Path,
+        Made { run, assessment, .. }: &Made,
+    ) -> Self {
+        let mut nodes: BTreeMap<u64, Vec<(f64, f64)>> = BTreeMap::new();
+        for sample in run.nodes.iter().filter(|sample| sample.at_s >= 0.0) {
+            let tasks = f64::from(sample.tasks_active) + f64::from(sample.tasks_queued);
+            nodes.entry(sample.node).or_default().push((sample.at_s, tasks));
+        }
+        Self {
+            run: Run::of(path, run, assessment),
+            combination,
+            settings,
+            suite: ci::of_run(run, assessment),
+            size: (run.scenario.cluster.nodes, run.scenario.cluster.workers),
+            steps: assessment.load.steps.clone(),
+            tasks: nodes.into_iter().map(|(node, tasks)| NodeTasks { node, tasks }).collect(),
+        }
+    }
+}
 
 /// A figure of a combination.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -35,9 +90,7 @@ pub(super) struct Row {
     pub(super) runs: usize,
     /// The verdicts of all its runs: `pass`, or `1 fail, 2 pass`.
     pub(super) verdicts: String,
-    pub(super) values: BTreeMap<Quantity, Value>,
-    /// Whether its `goodput` is that of an earlier release.
-    has_first_definitions: bool,
+    pub(super) values: BTreeMap<Metric, Value>,
     /// The data for the figures.
     pub(super) line: Line,
 }
@@ -53,15 +106,15 @@ pub(super) fn name(settings: &BTreeMap<String, String>) -> String {
 /// A row for each combination, in the order of the matrix. Runs that are not complete do not count.
 pub(super) fn rows(measured: &[Measured]) -> Vec<Row> {
     let mut combinations: BTreeMap<usize, Vec<&Measured>> = BTreeMap::new();
-    for run in measured.iter().filter(|run| run.interrupted.is_none()) {
-        combinations.entry(run.combination).or_default().push(run);
+    for one in measured.iter().filter(|one| one.run.interrupted.is_none()) {
+        combinations.entry(one.combination).or_default().push(one);
     }
     ('A'..).zip(combinations).map(|(letter, (at, runs))| row(letter, &runs, verdicts(measured, at))).collect()
 }
 
 fn verdicts(measured: &[Measured], combination: usize) -> String {
     let mut counts = BTreeMap::new();
-    for run in measured.iter().filter(|run| run.combination == combination) {
+    for Measured { run, .. } in measured.iter().filter(|one| one.combination == combination) {
         *counts.entry(run.verdict.name()).or_insert(0) += 1;
     }
     let words = counts.iter().map(|(name, count)| match counts.len() {
@@ -71,68 +124,48 @@ fn verdicts(measured: &[Measured], combination: usize) -> String {
     words.collect::<Vec<_>>().join(", ")
 }
 
-fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
-    let quantities: BTreeSet<&Quantity> = runs.iter().flat_map(|run| run.values.keys()).collect();
-    let repeated = |quantity: &Quantity| {
-        let values = runs.iter().filter_map(|run| run.values.get(quantity).copied());
-        if quantity.unit() == "ms" {
-            Repeated::duration(values)
-        } else {
-            Repeated::mean(values, quantity.most())
-        }
+fn row(letter: char, measured: &[&Measured], verdicts: String) -> Row {
+    let runs = Vec::from_iter(measured.iter().map(|one| &one.run));
+    let metrics: BTreeSet<&Metric> = runs.iter().flat_map(|run| run.values.keys()).collect();
+    let repeated = |metric: &Metric| {
+        let values = runs.iter().filter_map(|run| run.value(metric));
+        if metric.unit() == "ms" { Repeated::duration(values) } else { Repeated::mean(values, metric.most()) }
     };
     let value = |figure: &Repeated| Value { interval: figure.interval, runs: figure.runs.len() };
-    let mut values: BTreeMap<Quantity, Value> = quantities
-        .iter()
-        .filter_map(|quantity| Some(((*quantity).clone(), value(&repeated(quantity)?))))
-        .collect();
+    let mut values: BTreeMap<Metric, Value> =
+        metrics.iter().filter_map(|metric| Some(((*metric).clone(), value(&repeated(metric)?)))).collect();
 
     // These two come from the steps of all runs together: a mean of knees is no offered rate, and one of peaks is too high.
-    let curve = Curve::of(&Vec::from_iter(runs.iter().map(|run| &run.steps[..])));
-    values.extend(curve.peak().map(|peak| (Quantity::Peak, value(&peak.throughput))));
+    let curve = Curve::of(&Vec::from_iter(measured.iter().map(|one| &one.steps[..])));
+    values.extend(curve.peak().map(|peak| (Metric::Peak, value(&peak.throughput))));
     values.extend(curve.knee.map(|knee| {
         let interval = Interval { value: knee.kept.unwrap_or(f64::NAN), bounds: None };
-        (Quantity::Knee, Value { interval, runs: runs.len() })
+        (Metric::Knee, Value { interval, runs: runs.len() })
     }));
 
-    for quantity in
-        BTreeSet::from_iter(runs.iter().flat_map(|run| &run.of_faults).map(|(quantity, _)| quantity))
-    {
-        let own = |run: &&Measured| {
-            Vec::from_iter(run.of_faults.iter().filter(|one| one.0 == *quantity).map(|one| one.1))
+    let (mut outages, mut medians, mut context) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    for kind in BTreeSet::from_iter(runs.iter().flat_map(|run| run.outages()).map(|(kind, _)| kind)) {
+        let times = |time| {
+            Vec::from_iter(runs.iter().filter_map(|run| Some(run.times(time, kind)?.sorted().to_vec())))
         };
-        let all: Distribution = runs.iter().flat_map(own).collect();
-        let value = all.quantile(if matches!(quantity, Quantity::LaterOutage(_)) { 1.0 } else { 0.5 });
-        let runs = runs.iter().filter(|run| !own(run).is_empty()).count();
-        values.extend(
-            value.map(|value| (quantity.clone(), Value { interval: Interval { value, bounds: None }, runs })),
-        );
+        let [median, _, at_most, noise, later] = OF_FAULTS.map(|(time, which)| {
+            // Without resamples, there is no interval. Only the downtime needs one.
+            let (times, resamples) = (times(time), if time == Time::Downtime { RESAMPLES } else { 0 });
+            let interval = quantile(&times, which.share(), resamples, &mut ChaCha8Rng::seed_from_u64(1))?;
+            values
+                .insert(Metric::Faults(time, which, kind.to_owned()), Value { interval, runs: times.len() });
+            Some(interval)
+        });
+        let [at_most_ms, noise_ms, later_ms] = [at_most, noise, later].map(|one| Some(one?.value));
+        context.insert(kind.to_owned(), DowntimeContext { at_most_ms, noise_ms, later_ms });
+        medians.extend(median.map(|median| (kind.to_owned(), median)));
+        outages.insert(kind.to_owned(), Distribution::from_iter(times(Time::Downtime).concat()));
     }
-
-    let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| run.outages.keys()).collect();
-    let (mut outages, mut medians) = (BTreeMap::new(), BTreeMap::new());
-    for kind in kinds {
-        let of_runs: Vec<Vec<f64>> = runs.iter().filter_map(|run| run.outages.get(kind).cloned()).collect();
-        for (metric, q) in [(Metric::Outage(kind.clone()), 0.5), (Metric::LongOutage(kind.clone()), 0.99)] {
-            let interval = quantile(&of_runs, q, RESAMPLES, &mut ChaCha8Rng::seed_from_u64(1));
-            let value = interval.map(|interval| Value { interval, runs: of_runs.len() });
-            values.extend(value.map(|value| (Quantity::Metric(metric), value)));
-        }
-        let median = values.get(&Quantity::Metric(Metric::Outage(kind.clone())));
-        medians.extend(median.map(|median| (kind.clone(), median.interval)));
-        outages.insert(kind.clone(), of_runs.concat().into_iter().collect());
-    }
-    let first = runs.first();
-    let mean = |quantity: Quantity| values.get(&quantity).map(|value| value.interval.value);
-    let shares = quantities.iter().filter_map(|quantity| match quantity {
-        Quantity::Share(node) => Some((*node, repeated(quantity)?)),
+    let first = measured.first();
+    let mean = |metric: Metric| values.get(&metric).map(|value| value.interval.value);
+    let shares = metrics.iter().filter_map(|metric| match metric {
+        Metric::Share(node) => Some((*node, repeated(metric)?)),
         _ => None,
-    });
-    let context = outages.keys().map(|kind: &String| {
-        let [at_most_ms, noise_ms, later_ms] =
-            [Quantity::DowntimeAtMost, Quantity::Noise, Quantity::LaterOutage]
-                .map(|of| mean(of(kind.clone())));
-        (kind.clone(), DowntimeContext { at_most_ms, noise_ms, later_ms })
     });
     let line = Line {
         letter,
@@ -141,61 +174,57 @@ fn row(letter: char, runs: &[&Measured], verdicts: String) -> Row {
         runs: runs.len(),
         size: first.map(|run| run.size).unwrap_or_default(),
         curve,
-        throughput: Repeated::mean(runs.iter().map(|run| run.throughput), f64::INFINITY),
-        p50_ms: mean(Quantity::Median),
-        p99_ms: mean(Quantity::Metric(Metric::Tail)),
-        succeeded: mean(Quantity::Metric(Metric::Answered)),
+        throughput: repeated(&Metric::Goodput),
+        p50_ms: mean(Metric::MedianOfAll),
+        p99_ms: mean(Metric::Tail),
+        succeeded: mean(Metric::Answered),
         shares: shares.collect(),
-        evenness: mean(Quantity::Evenness),
-        context: context.collect(),
+        evenness: mean(Metric::Evenness),
+        context,
         outages,
         medians,
         tasks: first.map_or_else(Vec::new, |run| run.tasks.clone()),
     };
-    let has_first_definitions = runs.iter().any(|run| run.has_first_definitions);
-    Row { runs: runs.len(), verdicts, values, has_first_definitions, line }
+    Row { runs: runs.len(), verdicts, values, line }
 }
 
-/// The quantities that get a column: those that any combination has.
-pub(super) fn columns(rows: &[Row]) -> Vec<&Quantity> {
-    let is_shown = |quantity: &&Quantity| match quantity {
-        Quantity::Median | Quantity::RequestMedian(_) | Quantity::Share(_) => false,
+/// The metrics that get a column: those that any combination has.
+pub(super) fn columns(rows: &[Row]) -> Vec<&Metric> {
+    let is_shown = |metric: &&Metric| match metric {
+        Metric::MedianOfAll | Metric::Share(_) => false,
         // The mean over a rising load says little.
-        Quantity::Metric(Metric::Goodput) => rows.iter().any(|row| row.line.curve.knee.is_none()),
-        Quantity::Metric(metric) => {
-            matches!(metric, Metric::Answered | Metric::Tail | Metric::Outage(_) | Metric::LongOutage(_))
-        }
-        _ => true,
+        Metric::Goodput => rows.iter().any(|row| row.line.curve.knee.is_none()),
+        Metric::Answered | Metric::Tail | Metric::Faults(..) => true,
+        // The others that versions are compared by are in the files only.
+        _ => metric.limit().is_none(),
     };
-    let all: BTreeSet<&Quantity> = rows.iter().flat_map(|row| row.values.keys()).collect();
+    let all: BTreeSet<&Metric> = rows.iter().flat_map(|row| row.values.keys()).collect();
     all.into_iter().filter(is_shown).collect()
 }
 
-fn in_words(value: f64, quantity: &Quantity) -> String {
-    match quantity.unit() {
+fn in_words(value: f64, metric: &Metric) -> String {
+    match metric.unit() {
         "/s" => rate(value),
         "%" => words::success_rate(value / 100.0),
-        unit => number(value, unit),
+        _ => metric.words(value),
     }
 }
 
 impl Row {
     /// A value in words, and how many runs have it if not all do.
-    pub(super) fn value(&self, quantity: &Quantity) -> String {
-        let Some(value) = self.values.get(quantity) else { return "–".to_owned() };
-        let words = match self.line.curve.knee.filter(|_| *quantity == Quantity::Knee) {
+    pub(super) fn value(&self, metric: &Metric) -> String {
+        let Some(value) = self.values.get(metric) else { return "–".to_owned() };
+        let words = match self.line.curve.knee.filter(|_| *metric == Metric::Knee) {
             Some(knee) => knee.to_string(),
-            None => in_words(value.interval.value, quantity),
+            None => in_words(value.interval.value, metric),
         };
         words + &self.in_some_runs(value).map(|some| format!(" {some}")).unwrap_or_default()
     }
 
-    /// Its interval in words; empty if it has none.
-    pub(super) fn interval(&self, quantity: &Quantity) -> String {
-        let bounds = self.values.get(quantity).and_then(|value| value.interval.bounds);
-        bounds.map_or_else(String::new, |(low, high)| {
-            format!("{} to {}", in_words(low, quantity), in_words(high, quantity))
-        })
+    /// Its interval in words, if it has one.
+    pub(super) fn interval(&self, metric: &Metric) -> Option<String> {
+        let (low, high) = self.values.get(metric)?.interval.bounds?;
+        Some(format!("{} to {}", in_words(low, metric), in_words(high, metric)))
     }
 
     fn in_some_runs(&self, value: &Value) -> Option<String> {
@@ -209,22 +238,15 @@ impl Row {
 
     /// Its rows of the narrow table.
     pub(super) fn narrow(&self) -> impl Iterator<Item = narrow::Row> {
-        self.values.iter().map(|(quantity, value)| {
+        self.values.iter().map(|(metric, value)| {
             let curve = &self.line.curve;
-            let note = match quantity {
-                Quantity::Knee => curve.knee.as_ref().map(narrow::knee_note),
-                Quantity::Peak => curve.peak().map(|peak| format!("at {} offered", rate(peak.rate))),
-                Quantity::Metric(Metric::Goodput) if self.has_first_definitions => {
-                    Some("as its release defined it: successes, by when they were due".to_owned())
-                }
-                Quantity::Metric(Metric::Goodput) => Some(narrow::throughput_note(curve).to_owned()),
-                Quantity::Metric(Metric::Answered) => Some("success rate".to_owned()),
-                Quantity::Metric(Metric::Outage(_) | Metric::LongOutage(_)) => {
-                    Some("downtime, lower bound".to_owned())
-                }
-                Quantity::Median
-                | Quantity::RequestMedian(_)
-                | Quantity::Metric(Metric::Tail | Metric::Median(_)) => {
+            let note = match metric {
+                Metric::Knee => curve.knee.as_ref().map(narrow::knee_note),
+                Metric::Peak => curve.peak().map(|peak| format!("at {} offered", rate(peak.rate))),
+                Metric::Goodput => Some(narrow::throughput_note(curve).to_owned()),
+                Metric::Answered => Some("success rate".to_owned()),
+                Metric::Faults(Time::Downtime, ..) => Some("downtime, lower bound".to_owned()),
+                Metric::MedianOfAll | Metric::Tail | Metric::Median(..) => {
                     self.has_losses().then(|| narrow::OF_SUCCESSES.to_owned())
                 }
                 _ => None,
@@ -232,8 +254,8 @@ impl Row {
             let (low, high) = value.interval.bounds.unzip();
             narrow::Row {
                 combination: self.line.label.clone(),
-                figure: quantity.to_string(),
-                unit: quantity.unit(),
+                figure: metric.to_string(),
+                unit: metric.unit(),
                 value: Some(value.interval.value),
                 low,
                 high,
@@ -246,52 +268,42 @@ impl Row {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_analysis::verdict::Verdict;
-    use evaluation_report::ci::{Outcome, Suite};
+    use evaluation_report::ci::Outcome;
 
     use super::*;
-    use crate::overlay::Facts;
 
     fn run(combination: usize, goodput: f64, outages: &[f64], evenness: Option<f64>) -> Measured {
-        let goodput = (Quantity::Metric(Metric::Goodput), goodput);
+        let values =
+            [(Metric::Goodput, goodput)].into_iter().chain(evenness.map(|value| (Metric::Evenness, value)));
+        let mut run = Run::with(0, &Vec::from_iter(values));
+        run.set_kills(outages.iter().copied());
         Measured {
+            run,
             combination,
             settings: [("cluster.nodes".to_owned(), combination.to_string())].into(),
-            name: "run".to_owned(),
-            verdict: Verdict::Pass,
-            interrupted: None,
-            caveat: None,
-            circumstances: Facts::new(),
-            values: [goodput.clone()]
-                .into_iter()
-                .chain(evenness.map(|value| (Quantity::Evenness, value)))
-                .collect(),
-            has_first_definitions: false,
-            throughput: goodput.1,
-            size: (3, 0),
-            of_faults: vec![],
-            steps: vec![],
-            outages: [("kill".to_owned(), outages.to_vec())].into(),
-            tasks: vec![],
             suite: Suite { name: "run".to_owned(), verdict: Outcome::Passed, cases: vec![] },
+            size: (3, 0),
+            steps: vec![],
+            tasks: vec![],
         }
     }
 
     #[test]
     fn an_interval_has_no_impossible_values() {
-        let answered = Quantity::Metric(Metric::Answered);
+        let answered = Metric::Answered;
         let run = |share: f64| Measured {
-            values: [(answered.clone(), 100.0 * share), (Quantity::Evenness, share)].into(),
+            run: Run::with(0, &[(answered.clone(), 100.0 * share), (Metric::Evenness, share)]),
             ..run(1, 0.0, &[], None)
         };
         let row = &rows(&[run(1.0), run(0.5)])[0];
         assert_eq!(row.values[&answered].interval.bounds, Some((0.0, 100.0)));
-        assert_eq!(row.values[&Quantity::Evenness].interval.bounds, Some((0.0, 1.0)));
+        assert_eq!(row.values[&Metric::Evenness].interval.bounds, Some((0.0, 1.0)));
     }
 
     #[test]
     fn runs_of_a_combination_become_one_row_with_intervals() {
-        let broken = Measured { interrupted: Some("stopped".to_owned()), ..run(1, 1.0, &[], None) };
+        let mut broken = run(1, 1.0, &[], None);
+        broken.run.interrupted = Some("stopped".to_owned());
         let measured = [
             run(3, 90.0, &[5.0, 6.0], None),
             run(1, 100.0, &[10.0, 20.0], Some(0.5)),
@@ -302,13 +314,13 @@ mod tests {
         assert_eq!(rows.len(), 2);
         let [one, three] = &rows[..] else { panic!("{rows:?}") };
         assert_eq!((one.runs, one.line.letter, one.line.label.as_str()), (2, 'A', "cluster.nodes = 1"));
-        let goodput = Quantity::Metric(Metric::Goodput);
+        let goodput = Metric::Goodput;
         assert_eq!(one.value(&goodput), "105/s");
-        assert!(one.interval(&goodput).contains(" to "));
-        assert_eq!((three.value(&goodput), three.interval(&goodput)), ("90/s".to_owned(), String::new()));
-        assert_eq!(one.value(&Quantity::Evenness), "0.500 in 1 of 2 runs");
+        assert!(one.interval(&goodput).unwrap().contains(" to "));
+        assert_eq!((three.value(&goodput), three.interval(&goodput)), ("90/s".to_owned(), None));
+        assert_eq!(one.value(&Metric::Evenness), "0.500 in 1 of 2 runs");
         assert!(one.narrow().any(|row| row.figure == "evenness" && row.note == "in 1 of 2 runs"));
-        assert_eq!(one.values[&Quantity::Metric(Metric::Outage("kill".to_owned()))].interval.value, 20.0);
+        assert_eq!(one.values[&Metric::outages("kill")[0]].interval.value, 20.0);
         assert_eq!(one.line.outages["kill"].count(), 3);
         assert_eq!(one.line.medians["kill"].value, 20.0);
 

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use evaluation_analysis::inference::more_runs;
 
 use super::{
-    Numbers,
-    estimates::{ALPHA, DOUBTED_P, Whole},
+    estimates::{ALPHA, DOUBTED_P},
+    pairs::Whole,
 };
+use crate::runs::Run;
 
 /// The findings about limits.
 #[derive(Debug, Default)]
@@ -49,11 +50,11 @@ pub(super) fn broken(pairs: &Whole<'_>, p: f64) -> Broken {
 }
 
 /// The limits that a run of the head broke, if it is not compared.
-pub(super) fn broken_by(head: &Numbers) -> Option<String> {
+pub(super) fn broken_by(head: &Run) -> Option<String> {
     let broken = head.limits.iter().filter(|(_, is_broken)| **is_broken);
     let broken: Vec<String> = broken.map(|(limit, _)| format!("{limit:?}")).collect();
     (!broken.is_empty())
-        .then(|| format!("{}, a run of the head, did not meet {}", head.run.display(), broken.join(", ")))
+        .then(|| format!("{}, a run of the head, did not meet {}", head.path.display(), broken.join(", ")))
 }
 
 /// What could not be observed in more runs of the head than chance explains; or in some of them, although every run of

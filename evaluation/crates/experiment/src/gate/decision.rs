@@ -7,21 +7,23 @@ use evaluation_analysis::{
     verdict::Verdict,
 };
 use loadgen_record::quantity::percent;
-use rand::Rng;
+use rand::SeedableRng as _;
+use rand_chacha::ChaCha8Rng;
 
 use super::{
-    Limits, Looks, Metric, Numbers,
+    Limits, Looks,
     broken::{blind, broken, broken_by},
-    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, Whole, estimates, is_exact},
-    pairs::{differences, is_alternating},
+    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, SHORTEST_MS, estimates, is_exact},
+    pairs::{Pair, Whole, is_alternating, unlike},
 };
+use crate::runs::{Metric, Profile, Run, facts::Difference};
 
 /// Elections in this many runs of the head are doubted if the base has none.
 const FEW_RUNS: usize = 3;
 
 /// The result for one metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Finding {
+pub(crate) enum Finding {
     /// It is not worse than its limit.
     Holds,
     /// It is worse, beyond the limit and beyond chance.
@@ -32,7 +34,7 @@ pub enum Finding {
 
 impl Finding {
     /// The name used in reports.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Holds => "holds",
             Self::Regressed => "regressed",
@@ -43,58 +45,58 @@ impl Finding {
 
 /// One metric of all pairs.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Row {
+pub(crate) struct Row {
     /// The metric that was compared.
-    pub metric: Metric,
+    pub(crate) metric: Metric,
     /// The median of the base's runs.
-    pub base: f64,
+    pub(crate) base: f64,
     /// The median of the head's.
-    pub head: f64,
+    pub(crate) head: f64,
     /// How much worse the head is.
-    pub worse: Estimate,
+    pub(crate) worse: Estimate,
     /// How much worse it may be: 0.05 is 5 %.
-    pub limit: f64,
+    pub(crate) limit: f64,
     /// Whether the metric regressed, given the estimate and the limit.
-    pub finding: Finding,
+    pub(crate) finding: Finding,
 }
 
-/// Whether the head is worse than the base.
+/// How runs are compared.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Rule<'a> {
+    pub(crate) limits: &'a Limits,
+    pub(crate) looks: Looks,
+    /// The keys of the scenario in which the sides may differ.
+    pub(crate) varied: &'a [String],
+}
+
+/// Whether the head is worse than the base, in one scenario.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Decision {
+pub(crate) struct Decision {
+    /// The scenario's name.
+    pub(crate) name: String,
+    /// What the base and the head are, if known.
+    pub(crate) versions: Option<[String; 2]>,
+    /// The runs of the base and those of the head, in the order of their pairs.
+    pub(crate) runs: [Vec<Run>; 2],
     /// Passes if everything holds, fails if something regressed.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// Why it does not pass, most serious first.
-    pub reasons: Vec<String>,
+    pub(crate) reasons: Vec<String>,
     /// Remarks that do not change the verdict.
-    pub notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
     /// Every metric that could be compared.
-    pub rows: Vec<Row>,
+    pub(crate) rows: Vec<Row>,
     /// How many leaders were elected during the load, in the base's runs and in the head's.
-    pub elections: [u64; 2],
+    pub(crate) elections: [u64; 2],
     /// The probability of a false alarm about each metric.
-    pub p: f64,
+    pub(crate) p: f64,
     /// How many pairs count.
-    pub pairs: usize,
+    pub(crate) pairs: usize,
     /// The index of the pair that shows the regression best.
-    pub worst: Option<usize>,
+    pub(crate) worst: Option<usize>,
 }
 
 impl Decision {
-    /// Adds runs of the head that have no counterpart. They are not compared, but a violation always fails.
-    pub fn add_unpaired(&mut self, heads: &[Numbers]) {
-        self.notes.extend(heads.iter().filter_map(broken_by));
-        let found: Vec<String> = heads.iter().filter_map(violations).collect();
-        if !found.is_empty() {
-            self.verdict = Verdict::Fail;
-            self.reasons.splice(0..0, found);
-        }
-    }
-
-    /// Adds that a metric with a limit was not compared.
-    pub(crate) fn doubt_unmeasured(&mut self, metric: &str) {
-        self.doubt(format!("{metric} has a limit, but the runs do not measure it"));
-    }
-
     /// Adds a reason why it cannot pass.
     pub(crate) fn doubt(&mut self, reason: String) {
         self.reasons.push(reason);
@@ -104,51 +106,61 @@ impl Decision {
     }
 }
 
-/// Lets no scenario pass while a metric for which a limit was `asked` was compared in none of them.
-pub fn require<'a>(asked: impl IntoIterator<Item = &'a Metric>, decisions: &mut [(String, Decision)]) {
-    for metric in asked {
-        if decisions.iter().flat_map(|(_, decision)| &decision.rows).any(|row| row.metric == *metric) {
-            continue;
-        }
-        for (_, decision) in &mut *decisions {
-            decision.doubt_unmeasured(&metric.to_string());
+/// Lets no scenario pass while a metric with a limit was compared in none of them. `limited` has their names.
+pub(crate) fn require(limited: &[String], decisions: &mut [Decision]) {
+    for metric in limited {
+        if !decisions.iter().flat_map(|decision| &decision.rows).any(|row| row.metric.to_string() == *metric)
+        {
+            for decision in &mut *decisions {
+                decision.doubt(format!("{metric} has a limit, but the runs do not measure it"));
+            }
         }
     }
 }
 
 /// What checks have found in a run, in words.
-fn violations(run: &Numbers) -> Option<String> {
+fn violations(run: &Run) -> Option<String> {
     let found = run.violations.join(", ");
-    (!found.is_empty()).then(|| format!("{}: a check found violations: {found}", run.run.display()))
+    (!found.is_empty()).then(|| format!("{}: a check found violations: {found}", run.path.display()))
 }
 
-/// Compares pairs of runs, one of the base and one of the head. Each pair must have been executed in random order. If the
-/// runs were
-/// `disturbed` by other programs, as described in words, only the findings of checks count.
-///
-/// # Errors
-/// If two runs cannot be compared. The error describes the differences.
-pub fn decide(
-    pairs: &[[Numbers; 2]],
-    limits: &Limits,
-    looks: Looks,
+/// The profile of the base. A metric is coarse if it is in half of the runs: one with a stall must not excuse it.
+fn profile(base: &[Run]) -> Profile {
+    let all = || base.iter().flat_map(|run| &run.profile.coarse);
+    let coarse = all().filter(|metric| 2 * all().filter(|other| other == metric).count() >= base.len());
+    let first = base.first().map(|run| run.profile.clone()).unwrap_or_default();
+    Profile { coarse: coarse.cloned().collect(), ..first }
+}
+
+/// The commits of these runs, if all are known.
+fn commits(runs: &[Run]) -> Option<String> {
+    let all: Option<BTreeSet<&str>> = runs.iter().map(|run| run.commit.as_deref()).collect();
+    Some(Vec::from_iter(all?).join(", "))
+}
+
+/// Compares the n-th run of the base with the n-th of the head, with the same resamples each time. Each pair must have been
+/// executed in random order. If the runs were `disturbed` by other programs, as described in words, only the findings of checks
+/// count. So do they for a run without a counterpart. The error lists how runs differ that must not.
+pub(crate) fn decide(
+    name: &str,
+    sides: &[Vec<Run>; 2],
+    Rule { limits, looks, varied }: Rule<'_>,
     disturbed: Option<&str>,
-    random: &mut impl Rng,
-) -> Result<Decision, Vec<String>> {
-    let differences = differences(pairs);
+) -> Result<Decision, Vec<Difference>> {
+    let [base, head] = sides;
+    let pairs = &Vec::from_iter(base.iter().zip(head).map(Pair::from))[..];
+    let differences = unlike(pairs, varied);
     if !differences.is_empty() {
         return Err(differences);
     }
-    let whole: Vec<(usize, &[Numbers; 2])> = pairs
-        .iter()
-        .enumerate()
-        .filter(|(_, pair)| pair.iter().all(|run| run.interrupted.is_none()))
-        .collect();
+    let limits = &limits.clone().with(profile(base));
+    let is_whole = |pair: &Pair<'_>| pair.iter().all(|run| run.interrupted.is_none());
+    let whole = Vec::from_iter(pairs.iter().copied().enumerate().filter(|(_, pair)| is_whole(pair)));
     let elections = [0, 1].map(|side| whole.iter().map(|(_, pair)| pair[side].elections).sum());
-    let estimates = estimates(&whole, looks, random);
+    let estimates = estimates(&whole, looks, &mut ChaCha8Rng::seed_from_u64(1));
     let p = ALPHA / looks.tests(estimates.len()) as f64;
 
-    let in_turns = is_alternating(pairs) || pairs.iter().flatten().all(Numbers::is_simulated);
+    let in_turns = is_alternating(pairs) || pairs.iter().flatten().all(|run| run.is_simulated());
     let mut rows: Vec<Row> = estimates
         .into_iter()
         .map(|(metric, [base, head], worse)| {
@@ -166,15 +178,14 @@ pub fn decide(
         })
         .collect();
     let of = |finding: Finding| rows.iter().filter(move |row| row.finding == finding);
-    let name = |row: &Row| row.metric.name(limits.profile.names);
     let broken = broken(&whole, p);
 
-    let mut failures: Vec<String> = pairs.iter().filter_map(|[_, head]| violations(head)).collect();
+    let mut failures: Vec<String> = head.iter().filter_map(violations).collect();
     let mut doubts = Vec::new();
     let mut measured = Vec::new();
     let more_elections = format!("{} elections instead of {}", elections[1], elections[0]);
     let mut notes = notes(pairs);
-    match more_in_pairs(whole.iter().map(|(_, pair)| pair.each_ref().map(|run| run.elections))) {
+    match more_in_pairs(whole.iter().map(|(_, pair)| pair.map(|run| run.elections))) {
         chance if chance < p => measured.push(more_elections),
         chance if chance < DOUBTED_P => doubts.push(format!("{more_elections}, which may be chance")),
         _ if elections[0] == 0
@@ -188,7 +199,7 @@ pub fn decide(
         _ => {}
     }
     measured
-        .extend(of(Finding::Regressed).map(|row| format!("{} is worse by {}", name(row), row.interval())));
+        .extend(of(Finding::Regressed).map(|row| format!("{} is worse by {}", row.metric, row.interval())));
     // A limit may be on a time.
     let trusted = if in_turns { &mut measured } else { &mut doubts };
     trusted.extend(broken.failures);
@@ -207,11 +218,11 @@ pub fn decide(
         doubts.push(format!("the runs of base and head were not interleaved: {why}"));
     }
     // A pass says something about latency, however coarse the runs are.
-    let is_median = |row: &Row| matches!(row.metric, Metric::Median(_));
+    let is_median = |row: &Row| matches!(row.metric, Metric::Median(..));
     let has_latency = of(Finding::Holds).any(is_median);
     for row in of(Finding::Undecided).filter(|_| in_turns) {
         let doubt =
-            format!("{} may be worse by {}; the limit is {}", name(row), row.interval(), percent(row.limit));
+            format!("{} may be worse by {}; the limit is {}", row.metric, row.interval(), percent(row.limit));
         match limits.requires(&row.metric) || row.worse.low > 0.0 || (is_median(row) && !has_latency) {
             true => doubts.push(doubt),
             false => notes.push(format!("{doubt}. It is too noisy to affect the verdict")),
@@ -221,50 +232,58 @@ pub fn decide(
     let worst = worst(&whole, &rows);
     failures.append(&mut doubts);
     notes.extend(broken.notes);
-    let left_out = pairs.iter().filter(|pair| pair.iter().any(|run| run.interrupted.is_some()));
-    notes.extend(left_out.filter_map(|[_, head]| broken_by(head)));
+    let left_out = pairs.iter().filter(|pair| !is_whole(pair)).map(|pair| pair[1]);
+    notes.extend(left_out.chain(&head[pairs.len()..]).filter_map(broken_by));
     // The table must not say more than the verdict.
     for row in rows.iter_mut().filter(|row| disturbed.is_some() && row.finding == Finding::Regressed) {
         row.finding = Finding::Undecided;
     }
-    Ok(Decision { verdict, reasons: failures, notes, rows, elections, p, pairs: whole.len(), worst })
+    Ok(Decision {
+        name: name.to_owned(),
+        versions: commits(base).zip(commits(head)).map(Into::into),
+        runs: sides.clone(),
+        verdict,
+        reasons: failures,
+        notes,
+        rows,
+        elections,
+        p,
+        pairs: whole.len(),
+        worst,
+    })
 }
 
 /// Names the user's requests whose latency was not compared.
 fn too_rare(rows: &[Row], limits: &Limits) -> Option<String> {
-    let own = limits.profile.names.own().filter(|(kind, _)| limits.profile.sent.contains(kind));
-    let rare = own.filter(|(kind, _)| rows.iter().all(|row| row.metric != Metric::Median(*kind)));
-    let rare: Vec<&str> = rare.map(|(_, name)| name).collect();
+    let is_compared =
+        |name: &str| rows.iter().any(|row| matches!(row.metric, Metric::Median(_, own) if own == name));
+    let rare: Vec<&str> = limits.profile.sent.iter().copied().filter(|name| !is_compared(name)).collect();
     (!rare.is_empty()).then(|| format!("too few samples to compare the latency of {}", rare.join(", ")))
 }
 
 /// The metrics that were not compared, although they should have been.
-fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row], limits: &Limits) -> Vec<String> {
+fn unseen(pairs: &[Pair<'_>], whole: &Whole<'_>, rows: &[Row], limits: &Limits) -> Vec<String> {
     let mut unseen = Vec::new();
     if whole.is_empty() {
         unseen.push("there is no pair of complete runs to compare".to_owned());
     } else if rows.is_empty() {
         unseen.push("the runs have no metric in common".to_owned());
     } else if limits.profile.has_unknown_noise
-        && !rows.iter().any(|row| matches!(row.metric, Metric::Median(_)))
+        && !rows.iter().any(|row| matches!(row.metric, Metric::Median(..)))
     {
         unseen.push("no request type has enough samples to compare its latency".to_owned());
     }
     unseen.extend(blind(whole));
     let missing = missing(whole).filter(|metric| limits.requires(metric));
-    unseen.extend(
-        missing.map(|metric| format!("{} is missing in runs of the head", metric.name(limits.profile.names))),
-    );
+    unseen.extend(missing.map(|metric| format!("{metric} is missing in runs of the head")));
     // Runs of the head may be incomplete because of the change.
     let broken = [0, 1].map(|side| pairs.iter().filter(|pair| pair[side].interrupted.is_some()).count());
     if broken[1] > broken[0] {
         unseen
             .push(format!("{} runs of the head are not complete, and {} of the base", broken[1], broken[0]));
     }
-    let is_unseen = |(kind, faults): (&String, &Vec<f64>)| {
-        !faults.is_empty() && !rows.iter().any(|row| row.metric == Metric::Outage(kind.clone()))
-    };
-    if whole.iter().flat_map(|(_, pair)| &pair[0].outages).any(is_unseen) {
+    let is_unseen = |kind: &str| rows.iter().all(|row| !Metric::outages(kind).contains(&row.metric));
+    if whole.iter().flat_map(|(_, pair)| pair[0].outages()).any(|(kind, _)| is_unseen(kind)) {
         let [faults, _] = MIN_FAULTS;
         unseen.push(format!(
             "outages are not compared: that takes {faults} faults of one type on each side, in {MIN_RUNS} pairs"
@@ -275,7 +294,7 @@ fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row], limits: &Limi
 
 impl Row {
     /// The interval in percent: `+7 to +12 %`.
-    pub fn interval(&self) -> String {
+    pub(crate) fn interval(&self) -> String {
         let [low, high] = [self.worse.low, self.worse.high].map(|value| value.exp_m1() * 100.0);
         // Any increase of an exact count is a regression, so it must not be rounded to zero.
         let is_visible = |digits: &usize| low * 10_f64.powi(*digits as i32) > 0.5;
@@ -291,10 +310,10 @@ impl Row {
 /// The metrics that most runs of the base have, but fewer of the head, or too few of the same pairs to be compared. For instance,
 /// too few operations were answered.
 fn missing<'a>(pairs: &'a Whole<'_>) -> impl Iterator<Item = &'a Metric> {
-    let metrics: BTreeSet<&Metric> = pairs.iter().flat_map(|(_, pair)| pair[0].values.keys()).collect();
+    let metrics: BTreeSet<&Metric> = pairs.iter().flat_map(|(_, pair)| pair[0].compared()).collect();
     metrics.into_iter().filter(move |metric| {
         let having = |sides: &[usize]| {
-            let has = |pair: &[Numbers; 2]| sides.iter().all(|side| pair[*side].values.contains_key(*metric));
+            let has = |pair: &Pair<'_>| sides.iter().all(|side| pair[*side].values.contains_key(*metric));
             pairs.iter().filter(|(_, pair)| has(pair)).count()
         };
         let (base, head, both) = (having(&[0]), having(&[1]), having(&[0, 1]));
@@ -307,30 +326,30 @@ fn worst(pairs: &Whole<'_>, rows: &[Row]) -> Option<usize> {
     let beyond = |row: &&Row| row.worse.value - row.limit.ln_1p();
     let rank = |row: &&Row| (row.finding == Finding::Regressed, row.finding == Finding::Undecided);
     let row = rows.iter().max_by(|a, b| rank(a).cmp(&rank(b)).then(beyond(a).total_cmp(&beyond(b))))?;
-    let worsening = |pair: &[Numbers; 2]| {
+    let worsening = |pair: &Pair<'_>| {
         let value = |side: usize| match &row.metric {
-            Metric::Outage(kind) | Metric::LongOutage(kind) => {
-                pair[side].outages.get(kind)?.iter().copied().reduce(f64::max)
+            Metric::Faults(time, _, kind) => {
+                Some(pair[side].times(*time, kind)?.quantile(1.0)?.max(SHORTEST_MS))
             }
-            metric => pair[side].values.get(metric).copied(),
+            metric => pair[side].value(metric),
         };
         value(0).zip(value(1)).map_or(f64::NEG_INFINITY, |(base, head)| row.metric.worsening(base, head))
     };
-    let worst = pairs.iter().max_by(|a, b| worsening(a.1).total_cmp(&worsening(b.1)));
+    let worst = pairs.iter().max_by(|a, b| worsening(&a.1).total_cmp(&worsening(&b.1)));
     worst.map(|(place, _)| *place)
 }
 
-fn notes(pairs: &[[Numbers; 2]]) -> Vec<String> {
+fn notes(pairs: &[Pair<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
     let interrupted = pairs.iter().flatten().filter_map(|run| Some((run, run.interrupted.as_ref()?)));
     notes.extend(interrupted.map(|(run, why)| {
-        format!("{} is not complete, and its pair does not count: {why}", run.run.display())
+        format!("{} is not complete, and its pair does not count: {why}", run.path.display())
     }));
     let wrong = pairs.iter().map(|pair| &pair[0]).filter(|run| !run.violations.is_empty());
     notes.extend(wrong.map(|run| {
         format!(
             "{}, a run of the base: a check found violations: {}",
-            run.run.display(),
+            run.path.display(),
             run.violations.join(", ")
         )
     }));

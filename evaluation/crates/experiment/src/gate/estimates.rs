@@ -6,10 +6,11 @@ use evaluation_analysis::inference::{Estimate, centre, quantile_ratio};
 use loadgen_record::statistics::Distribution;
 use rand::Rng;
 
-use super::{Metric, Numbers};
+use super::pairs::{Pair, Whole};
+use crate::runs::{Metric, Quantile, Time};
 
 /// The total probability of a false alarm, for all metrics, scenarios and looks together.
-pub const ALPHA: f64 = 0.01;
+pub(super) const ALPHA: f64 = 0.01;
 /// More elections or broken limits are doubted if chance explains them less often than this.
 pub(super) const DOUBTED_P: f64 = 0.05;
 /// Minimum number of resamples of outages.
@@ -22,14 +23,16 @@ const RESAMPLES_A_TEST: usize = 1_000;
 pub(super) const MIN_RUNS: usize = 8;
 /// Minimum number of faults on each side for the median and for the 99th percentile of outages.
 pub(super) const MIN_FAULTS: [usize; 2] = [50, 100];
+/// Shorter outages count as this long, because 0 has no ratio, ms.
+pub(super) const SHORTEST_MS: f64 = 0.1;
 
 /// How often the results are examined before they are final. Each look could raise a false alarm.
 #[derive(Debug, Clone, Copy)]
-pub struct Looks {
+pub(crate) struct Looks {
     /// The number of looks at each scenario.
-    pub each: usize,
+    pub(crate) each: usize,
     /// The number of scenarios that one verdict covers.
-    pub scenarios: usize,
+    pub(crate) scenarios: usize,
 }
 
 impl Looks {
@@ -45,9 +48,6 @@ impl Looks {
     }
 }
 
-/// Pairs of complete runs, with the index of each among all pairs.
-pub(super) type Whole<'a> = [(usize, &'a [Numbers; 2])];
-
 /// Whether a metric counts something that does not depend on the clock: all runs of a version have the same number, or
 /// the same
 /// seed always gives the same number.
@@ -57,7 +57,7 @@ pub(super) fn is_exact(metric: &Metric, pairs: &Whole<'_>) -> bool {
         let first = values.next();
         values.all(|value| Some(value) == first)
     };
-    let is_repeated = || pairs.iter().all(|(_, pair)| pair.iter().all(Numbers::is_simulated));
+    let is_repeated = || pairs.iter().all(|(_, pair)| pair.iter().all(|run| run.is_simulated()));
     metric.is_count() && ((is_same(0) && is_same(1)) || is_repeated())
 }
 
@@ -67,10 +67,9 @@ type Compared = (Metric, [f64; 2], Estimate);
 /// Every metric that can be compared, with its medians.
 pub(super) fn estimates(pairs: &Whole<'_>, looks: Looks, random: &mut impl Rng) -> Vec<Compared> {
     let mut found = Vec::new();
-    let metrics: BTreeSet<&Metric> = pairs.iter().flat_map(|(_, pair)| pair[0].values.keys()).collect();
+    let metrics: BTreeSet<&Metric> = pairs.iter().flat_map(|(_, pair)| pair[0].compared()).collect();
     for metric in metrics {
-        let of_both =
-            |[base, head]: &[Numbers; 2]| Some((*base.values.get(metric)?, *head.values.get(metric)?));
+        let of_both = |[base, head]: &Pair<'_>| base.value(metric).zip(head.value(metric));
         let (base, head): (Vec<f64>, Vec<f64>) = pairs.iter().filter_map(|(_, pair)| of_both(pair)).unzip();
         // Such as the median of an operation that is too rare in most runs.
         if 2 * base.len() < pairs.len() {
@@ -82,15 +81,17 @@ pub(super) fn estimates(pairs: &Whole<'_>, looks: Looks, random: &mut impl Rng) 
             found.push((metric.clone(), [base, head], worse));
         }
     }
-    let kinds: BTreeSet<&String> = pairs.iter().flat_map(|(_, pair)| pair[0].outages.keys()).collect();
+    let kinds: BTreeSet<&str> =
+        pairs.iter().flat_map(|(_, pair)| pair[0].outages()).map(|(kind, _)| kind).collect();
     let resamples = MIN_RESAMPLES.max(looks.tests(found.len() + 2 * kinds.len()) * RESAMPLES_A_TEST);
     for kind in kinds {
         let sides = [0, 1].map(|side| -> Vec<Vec<f64>> {
-            pairs.iter().filter_map(|(_, pair)| pair[side].outages.get(kind).cloned()).collect()
+            let runs = pairs.iter().filter_map(|(_, pair)| pair[side].times(Time::Downtime, kind));
+            runs.map(|times| times.sorted().iter().map(|ms| ms.max(SHORTEST_MS)).collect()).collect()
         });
         let faults = sides.iter().map(|runs| runs.iter().map(Vec::len).sum::<usize>()).min().unwrap_or(0);
-        let metrics = [(Metric::Outage(kind.clone()), 0.5), (Metric::LongOutage(kind.clone()), 0.99)];
-        for ((metric, q), least) in metrics.into_iter().zip(MIN_FAULTS) {
+        for (quantile, least) in [Quantile::P50, Quantile::P99].into_iter().zip(MIN_FAULTS) {
+            let (metric, q) = (Metric::Faults(Time::Downtime, quantile, kind.to_owned()), quantile.share());
             if faults < least || pairs.len() < MIN_RUNS {
                 continue;
             }

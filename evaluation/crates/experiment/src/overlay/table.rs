@@ -1,190 +1,139 @@
-//! The table: the figures of the whole load, and the four figures of every fault, with one column for each run.
+//! The figures of an overlay: those of the whole load, of each type of fault and of each fault, with a cell for each run.
 
-use evaluation_analysis::{
-    assessment::Tally,
-    failover::{Failover, KindFigures, Unavailable},
-};
+use std::collections::BTreeSet;
+
+use evaluation_analysis::failover::{Failover, Unavailable};
 use evaluation_report::words;
-use loadgen_record::{
-    quantity::{rate, thousands},
-    statistics::Distribution,
-};
+use loadgen_record::quantity::{rate, thousands};
 
 use super::Layer;
+use crate::runs::{Metric, Quantile, Time};
 
 /// Rows that belong together.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Group {
+pub(super) struct Group {
     /// What they are about.
-    pub name: String,
+    pub(super) name: String,
     /// The index in the scenario's list of faults; `None` for the whole load, and for a kind of faults.
-    pub fault: Option<usize>,
+    pub(super) fault: Option<usize>,
     /// The kind, if the group is about all faults of one kind.
-    pub kind: Option<String>,
-    /// The rows of the group, one for each figure.
-    pub rows: Vec<Row>,
+    pub(super) kind: Option<String>,
+    pub(super) rows: Vec<Row>,
 }
 
 /// One figure, of every run.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Row {
+pub(super) struct Row {
     /// Its name for scripts.
-    pub figure: &'static str,
-    /// The unit of its values.
-    pub unit: &'static str,
-    /// One cell for each run, in their order.
-    pub cells: Vec<Cell>,
+    pub(super) figure: String,
+    pub(super) unit: &'static str,
+    pub(super) cells: Vec<Cell>,
 }
 
 /// One figure of one run.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Cell {
+pub(super) struct Cell {
     /// `None` if there was no value, or it was not observed.
-    pub value: Option<f64>,
+    pub(super) value: Option<f64>,
     /// The value in words, or why there is none.
-    pub words: String,
-    /// The ratio to the value of the first run; `None` if a value is missing or only a lower bound, or if the first one
-    /// is 0.
-    pub ratio: Option<f64>,
+    pub(super) words: String,
+    /// The ratio to the value of the first run, if both can be compared and that is not 0.
+    pub(super) ratio: Option<f64>,
+    /// False for an instant, and for a mere lower bound.
+    is_comparable: bool,
 }
 
 impl Cell {
-    /// The ratio in words.
-    pub fn ratio_words(&self) -> String {
-        self.ratio.map_or_else(|| "–".to_owned(), |ratio| format!("×{ratio:.2}"))
-    }
-}
-
-/// A figure of one run, before it is compared.
-struct Figure {
-    value: Option<f64>,
-    words: String,
-    comparable: bool,
-}
-
-impl Figure {
     fn new(value: Option<f64>, words: String) -> Self {
-        Self { value, words, comparable: true }
+        Self { value, words, ratio: None, is_comparable: true }
+    }
+
+    fn count(count: u64) -> Self {
+        Self::new(Some(count as f64), thousands(count))
     }
 
     fn unavailable(stretch: &Unavailable) -> Self {
         let as_without = words::insignificance(stretch).map(|why| format!(", {why}")).unwrap_or_default();
         let words = format!("{}{as_without}", words::unavailable(stretch));
-        Self { comparable: !stretch.stretch.open_ended, ..Self::new(Some(stretch.at_least_ms()), words) }
+        Self { is_comparable: !stretch.stretch.open_ended, ..Self::new(Some(stretch.at_least_ms()), words) }
     }
 
-    fn comparable(&self) -> Option<f64> {
-        self.value.filter(|_| self.comparable)
-    }
-}
-
-impl Row {
-    /// The name of the figure, for people.
-    pub fn name(&self) -> String {
-        self.figure.replace('_', " ")
-    }
-
-    fn of(figure: &'static str, unit: &'static str, of_runs: Vec<Figure>) -> Self {
-        let first = of_runs.first().and_then(Figure::comparable).filter(|value| *value > 0.0);
-        let cell = |(place, figure): (usize, Figure)| Cell {
-            ratio: match (first, figure.comparable()) {
-                (Some(first), Some(value)) if place > 0 => Some(value / first),
-                _ => None,
-            },
-            value: figure.value,
-            words: figure.words,
-        };
-        Self { figure, unit, cells: of_runs.into_iter().enumerate().map(cell).collect() }
+    pub(super) fn ratio_words(&self) -> String {
+        self.ratio.map_or_else(|| "–".to_owned(), |ratio| format!("×{ratio:.2}"))
     }
 }
 
-/// The groups of the table.
-pub fn groups(layers: &[Layer]) -> Vec<Group> {
+/// Takes a figure from each of `sources`, and compares it with the first one.
+fn row<T>(sources: &[T], figure: &str, unit: &'static str, of: impl Fn(&T) -> Option<Cell>) -> Row {
+    let cells = sources.iter().map(|source| of(source).unwrap_or_else(|| Cell::new(None, "–".to_owned())));
+    let mut cells = Vec::from_iter(cells);
+    let comparable = |cell: &Cell| cell.value.filter(|_| cell.is_comparable);
+    let first = cells.first().and_then(comparable).filter(|value| *value > 0.0);
+    for cell in cells.iter_mut().skip(1) {
+        cell.ratio = comparable(cell).zip(first).map(|(value, first)| value / first);
+    }
+    Row { figure: figure.to_owned(), unit, cells }
+}
+
+pub(super) fn groups(layers: &[Layer]) -> Vec<Group> {
     let mut groups = vec![load(layers)];
-    groups.extend(kind_names(layers).into_iter().map(|name| kind(layers, name)));
-    groups.extend(keys(layers).into_iter().map(|key| fault(layers, key)));
+    for one in layers.iter().flat_map(|layer| &layer.assessment.kinds).filter(|kind| kind.faults > 1) {
+        if groups.iter().all(|group| group.kind.as_ref() != Some(&one.kind)) {
+            groups.push(kind(layers, &one.kind));
+        }
+    }
+    let keys = layers.iter().flat_map(|layer| injections(layer).map(|(key, _)| key));
+    groups.extend(BTreeSet::from_iter(keys).into_iter().map(|key| fault(layers, key)));
     groups
 }
 
 fn load(layers: &[Layer]) -> Group {
-    let row = |figure, unit, of: &dyn Fn(&Tally) -> Figure| {
-        Row::of(figure, unit, layers.iter().map(|layer| of(&layer.assessment.load.all.due)).collect())
+    let latency = |metric: Metric| {
+        row(layers, &metric.to_string(), metric.unit(), |Layer { run, .. }| {
+            let ms = run.value(&metric)?;
+            let scope = if run.value(&Metric::Answered) < Some(100.0) { " (of successes)" } else { "" };
+            Some(Cell::new(Some(ms), words::time(ms) + scope))
+        })
     };
-    let quantile = |q: f64| {
-        move |tally: &Tally| {
-            let ms = tally.latencies.quantile_ms(q);
-            let scope = if tally.ok < tally.offered { " (of successes)" } else { "" };
-            Figure::new(ms, ms.map_or("–".to_owned(), |ms| words::time(ms) + scope))
-        }
-    };
-    let mut rows = vec![
-        row("offered", "operations", &|tally| {
-            Figure::new(Some(tally.offered as f64), thousands(tally.offered))
+    let rows = vec![
+        row(layers, "offered", "operations", |layer| {
+            Some(Cell::count(layer.assessment.load.all.due.offered))
         }),
-        row("ok_ratio", "ratio", &|tally| {
-            let ratio = tally.success_rate();
+        row(layers, "ok_ratio", "ratio", |layer| {
+            let percent = layer.run.value(&Metric::Answered)?;
             // Not rounded up to a value that it does not reach.
-            let floor = |ratio: f64| format!("{:.5}", (ratio * 1e5).floor() / 1e5);
-            Figure::new(ratio, ratio.map_or("–".to_owned(), floor))
+            Some(Cell::new(Some(percent / 100.0), format!("{:.5}", (percent * 1e3).floor() / 1e5)))
         }),
-        row("p50", "ms", &quantile(0.5)),
-        row("p99", "ms", &quantile(0.99)),
+        latency(Metric::MedianOfAll),
+        latency(Metric::Tail),
+        row(layers, "worst_unavailable_at_least", "ms", |layer| {
+            let stretches = layer.assessment.failovers.iter().map(Failover::main_stretch);
+            let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
+            Some(worst.map_or_else(|| Cell::new(None, "no fault".to_owned()), Cell::unavailable))
+        }),
+        row(layers, "throughput", "/s", |layer| {
+            layer.run.value(&Metric::Goodput).map(|per_s| Cell::new(Some(per_s), rate(per_s)))
+        }),
     ];
-    let worst = |layer: &Layer| {
-        let stretches = layer.assessment.failovers.iter().map(Failover::main_stretch);
-        let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
-        worst.map_or_else(|| Figure::new(None, "no fault".to_owned()), Figure::unavailable)
-    };
-    rows.push(Row::of("worst_unavailable_at_least", "ms", layers.iter().map(worst).collect()));
-    let throughput = |layer: &Layer| {
-        let per_s = layer.assessment.load.all.throughput;
-        Figure::new(Some(per_s), rate(per_s))
-    };
-    rows.push(Row::of("throughput", "/s", layers.iter().map(throughput).collect()));
     Group { name: "the load, without warm-up".to_owned(), fault: None, kind: None, rows }
 }
 
-/// The kinds of faults that were injected several times in any of the runs.
-fn kind_names(layers: &[Layer]) -> Vec<&str> {
-    let mut names: Vec<&str> = Vec::new();
-    for kind in layers.iter().flat_map(|layer| &layer.assessment.kinds).filter(|kind| kind.faults > 1) {
-        if !names.contains(&kind.kind.as_str()) {
-            names.push(&kind.kind);
-        }
-    }
-    names
-}
-
 /// All faults of a kind together.
-fn kind(layers: &[Layer], name: &str) -> Group {
-    type Values = fn(&KindFigures) -> &Distribution;
-    const ROWS: [(&str, f64, Values); 9] = [
-        ("elect_p50", 0.5, |kind| &kind.elect),
-        ("elect_p99", 0.99, |kind| &kind.elect),
-        ("elect_max", 1.0, |kind| &kind.elect),
-        ("unavailable_at_least_p50", 0.5, |kind| &kind.unavailable),
-        ("unavailable_at_least_p99", 0.99, |kind| &kind.unavailable),
-        ("unavailable_at_least_max", 1.0, |kind| &kind.unavailable),
-        ("recover_p50", 0.5, |kind| &kind.recover),
-        ("recover_p99", 0.99, |kind| &kind.recover),
-        ("recover_max", 1.0, |kind| &kind.recover),
-    ];
-    let found: Vec<Option<&KindFigures>> =
-        layers.iter().map(|layer| layer.assessment.kinds.iter().find(|kind| kind.kind == name)).collect();
-    let row = |figure, unit, of: &dyn Fn(&KindFigures) -> Figure| {
-        let missing = || Figure::new(None, "–".to_owned());
-        Row::of(figure, unit, found.iter().map(|kind| kind.map_or_else(missing, of)).collect())
-    };
-    let mut rows =
-        vec![row("faults", "faults", &|kind| Figure::new(Some(kind.faults as f64), kind.faults.to_string()))];
-    rows.extend(ROWS.into_iter().map(|(figure, q, values)| {
-        row(figure, "ms", &|kind| {
-            let values = values(kind);
-            let value = values.quantile(q).filter(|value| value.is_finite());
-            Figure::new(value, words::spread(values, q))
-        })
-    }));
-    Group { name: format!("all faults: {name}"), fault: None, kind: Some(name.to_owned()), rows }
+fn kind(layers: &[Layer], kind: &str) -> Group {
+    let mut rows = vec![row(layers, "faults", "faults", |layer| {
+        layer.run.times(Time::Downtime, kind).map(|times| Cell::count(times.count() as u64))
+    })];
+    for (name, time) in
+        [("elect", Time::Elect), ("unavailable_at_least", Time::Downtime), ("recover", Time::Recover)]
+    {
+        rows.extend([Quantile::P50, Quantile::P99, Quantile::Max].map(|quantile| {
+            row(layers, &format!("{name}_{}", quantile.name()), "ms", |layer| {
+                let (times, q) = (layer.run.times(time, kind)?, quantile.share());
+                Some(Cell::new(times.quantile(q).filter(|ms| ms.is_finite()), words::spread(times, q)))
+            })
+        }));
+    }
+    Group { name: format!("all faults: {kind}"), fault: None, kind: Some(kind.to_owned()), rows }
 }
 
 /// An injection: the index in the scenario's list of faults, and the number among the injections of that entry.
@@ -199,14 +148,6 @@ fn injections(layer: &Layer) -> impl Iterator<Item = (Key, &Failover)> {
     })
 }
 
-/// Every injection in any of the runs, in order.
-fn keys(layers: &[Layer]) -> Vec<Key> {
-    let mut keys: Vec<Key> = layers.iter().flat_map(|layer| injections(layer).map(|(key, _)| key)).collect();
-    keys.sort_unstable();
-    keys.dedup();
-    keys
-}
-
 fn fault(layers: &[Layer], key: Key) -> Group {
     let found: Vec<Option<&Failover>> = layers
         .iter()
@@ -214,27 +155,18 @@ fn fault(layers: &[Layer], key: Key) -> Group {
         .collect();
     let named = found.iter().flatten().next();
     let name = named.map_or_else(String::new, |fault| format!("{} of {}", fault.kind, fault.victim()));
-    let row = |figure, unit, of: &dyn Fn(&Failover) -> Figure| {
-        let missing = || Figure::new(None, "–".to_owned());
-        Row::of(figure, unit, found.iter().map(|fault| fault.map_or_else(missing, of)).collect())
-    };
+    let row =
+        |figure, unit, of: fn(&Failover) -> Option<Cell>| row(&found, figure, unit, |fault| of((*fault)?));
     let rows = vec![
-        row("injected", "s", &|fault| Figure {
-            comparable: false,
-            ..Figure::new(
-                Some(fault.injected_s),
-                format!("{} at {:.3} s", fault.node_names(), fault.injected_s),
-            )
+        row("injected", "s", |fault| {
+            let words = format!("{} at {:.3} s", fault.node_names(), fault.injected_s);
+            Some(Cell { is_comparable: false, ..Cell::new(Some(fault.injected_s), words) })
         }),
-        row("elect", "ms", &|fault| Figure::new(fault.elect.ms(), words::elect(fault))),
-        row("unavailable_at_least", "ms", &|fault| Figure::unavailable(&fault.unavailable)),
-        row("healing_at_least", "ms", &|fault| {
-            fault.healing.as_ref().map_or_else(|| Figure::new(None, "–".to_owned()), Figure::unavailable)
-        }),
-        row("recover", "ms", &|fault| Figure::new(fault.recover.ms(), words::recover(fault))),
-        row("lost_work", "operations", &|fault| {
-            Figure::new(Some(fault.lost_work as f64), thousands(fault.lost_work))
-        }),
+        row("elect", "ms", |fault| Some(Cell::new(fault.elect.ms(), words::elect(fault)))),
+        row("unavailable_at_least", "ms", |fault| Some(Cell::unavailable(&fault.unavailable))),
+        row("healing_at_least", "ms", |fault| fault.healing.as_ref().map(Cell::unavailable)),
+        row("recover", "ms", |fault| Some(Cell::new(fault.recover.ms(), words::recover(fault)))),
+        row("lost_work", "operations", |fault| Some(Cell::count(fault.lost_work))),
     ];
     Group { name: format!("fault {}: {name}", key.0), fault: Some(key.0), kind: None, rows }
 }

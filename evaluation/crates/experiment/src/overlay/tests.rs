@@ -4,6 +4,7 @@ use loadgen_scenario::{Arrival, Target};
 use serde_json::Value;
 
 use super::*;
+use crate::runs::facts::settings;
 
 fn quick() -> RunDirectory {
     SyntheticRun::leader_kill().run()
@@ -50,7 +51,7 @@ fn every_figure_stands_beside_that_of_the_first_run_as_a_multiple_of_it() {
     let ok = row(&overlay, None, "ok_ratio");
     assert!(ok.cells[0].value.unwrap() > 0.99 && ok.cells[1].ratio.unwrap() < 1.0, "{ok:?}");
     let offered = row(&overlay, None, "offered");
-    let expected = overlay.layers[0].run.after_warmup().count() as f64;
+    let expected = overlay.layers[0].recording.after_warmup().count() as f64;
     assert_eq!(offered.cells[0].value, Some(expected), "warm-up is left out");
     assert_eq!(
         values(row(&overlay, None, "worst_unavailable_at_least")),
@@ -109,13 +110,13 @@ fn faults_are_compared_with_the_same_faults_not_with_those_at_the_same_place() {
 fn runs_that_differ_in_their_driver_alone_are_like_with_like() {
     let overlay = overlay([quick(), slow()]);
     assert_eq!(overlay.differences, Differences::default());
-    let compared = settings(&overlay.layers[0].run.scenario);
+    let compared = settings(&overlay.layers[0].recording.scenario);
     for (key, expected) in
         [("seed", true), ("cluster.nodes", true), ("cluster.driver", false), ("pass.limits", false)]
     {
         assert_eq!(compared.contains_key(key), expected, "{key}");
     }
-    let page = page::render(&overlay, &[], Path::new("."));
+    let page = overlay.render(Format::Html, &[], Path::new("x"));
     assert!(!page.contains("These runs had different scenarios"));
 }
 
@@ -151,12 +152,12 @@ fn another_seed_load_or_fault_is_named_in_every_format() {
         listed.circumstances,
         ["C: the build is debug (A: release)", "C was cut short: stopped by the user"]
     );
-    let json: Value = serde_json::from_str(&json::render(&overlay, Path::new("x"))).unwrap();
+    let json: Value = serde_json::from_str(&overlay.json(Path::new("x"))).unwrap();
     assert_eq!(json["differences"]["scenarios"][0], listed.scenarios[0].as_str());
     for text in [
-        page::render(&overlay, &[], Path::new(".")),
-        markdown::render(&overlay),
-        terminal::render(&overlay, Path::new("x")),
+        overlay.render(Format::Html, &[], Path::new("x")),
+        overlay.render(Format::Markdown, &[], Path::new("x")),
+        overlay.text(Path::new("x")),
     ] {
         assert!(
             text.contains("These runs had different scenarios") && text.contains("C: seed is 7 (A: 42)"),
@@ -170,7 +171,7 @@ fn a_closed_loop_is_told_beside_the_table() {
     let mut closed = quick();
     closed.scenario.load.arrival = Arrival::Closed;
     let overlay = overlay([closed.clone(), closed]);
-    for text in [markdown::render(&overlay), terminal::render(&overlay, Path::new("x"))] {
+    for text in [overlay.render(Format::Markdown, &[], Path::new("x")), overlay.text(Path::new("x"))] {
         assert!(text.contains("easured in a closed loop"), "{text}");
     }
 }
@@ -217,7 +218,7 @@ fn an_overlay_is_made_beside_the_first_run_and_needs_nothing_but_itself() {
         page.contains("<a href=\"../two/report.html\">") && !page.contains("../one/"),
         "only what is there"
     );
-    let markdown = std::fs::read_to_string(folder.join(file::MARKDOWN)).unwrap();
+    let markdown = std::fs::read_to_string(folder.join(MARKDOWN)).unwrap();
     assert!(
         markdown.contains("| elect | 298 to 300 ms (n3, term 2) | 298 to 300 ms (n3, term 2) | ×1.00 |"),
         "{markdown}"
@@ -230,7 +231,7 @@ fn overlay_csv_has_a_row_a_figure_and_run() {
     let out = root.path().join("deep/inside");
     let made = make(&paths, Some(&out)).unwrap();
     assert_eq!(made.html, out.join("overlay.html"));
-    let mut reader = ::csv::Reader::from_path(out.join(file::CSV)).unwrap();
+    let mut reader = ::csv::Reader::from_path(out.join(CSV)).unwrap();
     let rows: Vec<Vec<String>> =
         reader.records().map(|row| row.unwrap().iter().map(str::to_owned).collect()).collect();
     assert_eq!(rows.len(), 2 * (6 + 6));
@@ -264,19 +265,19 @@ fn many_faults_are_compared_by_their_quantiles_and_single_ones_folded_up() {
     assert!(median.cells[1].ratio.is_some());
     let faults = kill.rows.iter().find(|row| row.figure == "faults").unwrap();
     assert_eq!(values(faults), [Some(20.0), Some(15.0)]);
-    let page = page::render(&overlay, &[], Path::new("."));
-    let markdown = markdown::render(&overlay);
+    let page = overlay.render(Format::Html, &[], Path::new("x"));
+    let markdown = overlay.render(Format::Markdown, &[], Path::new("x"));
     for text in [&page, &markdown] {
         assert_eq!((text.matches("<details>").count(), text.matches("</details>").count()), (1, 1));
         assert!(text.find("all faults: kill").unwrap() < text.find("<details>").unwrap());
         assert!(text.find("fault 19: kill").unwrap() > text.find("<details>").unwrap());
     }
-    let terminal = terminal::render(&overlay, Path::new("x"));
+    let terminal = overlay.text(Path::new("x"));
     assert!(
         terminal.contains("each of 20 faults: in the page") && !terminal.contains("fault 3: "),
         "{terminal}"
     );
-    let csv = csv::render(&overlay);
+    let csv = overlay.csv();
     assert!(
         csv.lines()
             .any(|line| line.starts_with(",unavailable_at_least_p99,ms,B,") && line.ends_with(",kill,pass")),

@@ -4,15 +4,18 @@ use std::{collections::BTreeMap, path::Path};
 
 use anyhow::Context as _;
 use evaluation_analysis::inference::{noise, smallest_change};
-use evaluation_report::terminal::table;
+use evaluation_report::table::{Column, Table};
 use loadgen_console as console;
 use loadgen_record::{formats, untrusted};
 use loadgen_scenario::client::OperationNames;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    gate::{Decision, Metric, unexpected},
-    overlay::Facts,
+    gate::Decision,
+    runs::{
+        Metric,
+        facts::{Facts, in_words, unexpected},
+    },
 };
 
 /// The default path of a calibration.
@@ -109,7 +112,6 @@ impl Calibration {
         scenario: &str,
         facts: Facts,
         decision: &Decision,
-        names: OperationNames,
     ) -> anyhow::Result<String> {
         let metrics: BTreeMap<String, Resolution> = decision
             .rows
@@ -117,7 +119,7 @@ impl Calibration {
             .filter_map(|row| {
                 let noise = noise(&row.worse, decision.pairs)?;
                 let smallest_change = smallest_change(noise, decision.pairs, decision.p)?.exp_m1();
-                Some((row.metric.name(names), Resolution { noise: noise.exp_m1(), smallest_change }))
+                Some((row.metric.to_string(), Resolution { noise: noise.exp_m1(), smallest_change }))
             })
             .collect();
         let pairs = decision.pairs;
@@ -129,8 +131,8 @@ impl Calibration {
         let rows = metrics.iter().map(|(name, Resolution { noise, smallest_change })| {
             [name.clone(), percent(*noise), percent(*smallest_change)]
         });
-        let head = [scenario, "noise", "smallest change"].map(str::to_owned);
-        let shown = table(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
+        let shown =
+            Table::default().columns(Column::Short, [scenario, "noise", "smallest change"]).rows(rows).text();
         self.scenarios.insert(
             scenario.to_owned(),
             Calibrated { facts, pairs, metrics, definitions: Metric::DEFINITIONS },
@@ -150,13 +152,14 @@ impl Calibration {
         let known =
             known.with_context(|| format!("{scenario} is not calibrated: `regress calibrate` does it"))?;
         let differences = unexpected(&known.facts, facts);
-        anyhow::ensure!(differences.is_empty(), "this was not calibrated: {}", differences.join("; "));
+        anyhow::ensure!(differences.is_empty(), "this was not calibrated: {}", in_words(&differences));
         let calibrated = known.pairs;
         anyhow::ensure!(calibrated <= pairs, "it is for {calibrated} pairs, and at most {pairs} are run");
         let mut smallest = BTreeMap::new();
         for (name, resolution) in &known.metrics {
             let metric = Metric::recorded(name, names)?;
-            if metric.definition() <= known.definitions.max(1) {
+            let was_corrected = matches!(metric, Metric::Goodput | Metric::Processor | Metric::Faults(..));
+            if known.definitions >= Metric::DEFINITIONS || !was_corrected {
                 smallest.insert(metric, resolution.smallest_change);
             } else {
                 console::remark(format_args!(
@@ -209,10 +212,9 @@ mod tests {
     #[test]
     fn too_few_pairs_are_no_calibration() {
         let (limits, looks) = (crate::gate::Limits::default(), crate::gate::Looks { each: 2, scenarios: 1 });
-        let decision = crate::gate::decide(&[], &limits, looks, None, &mut rand::rng()).unwrap();
-        let refused = Calibration::default()
-            .add("steady", Facts::new(), &decision, OperationNames::default())
-            .unwrap_err();
+        let rule = crate::gate::Rule { limits: &limits, looks, varied: &[] };
+        let decision = crate::gate::decide("steady", &Default::default(), rule, None).unwrap();
+        let refused = Calibration::default().add("steady", Facts::new(), &decision).unwrap_err();
         assert_eq!(refused.to_string(), "steady: 0 pairs are too few to detect a change: raise --at-most");
     }
 }

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use loadgen_scenario::client::OperationNames;
 
 use super::JudgingArgs;
-use crate::gate::{Comparison, Limits, Metric, MetricError};
+use crate::{
+    gate::{Limits, MetricError},
+    runs::Metric,
+};
 
 impl JudgingArgs {
     /// The names of the metrics that have a limit. One of the scenarios, with these names for requests, must know each.
@@ -13,12 +16,10 @@ impl JudgingArgs {
         let name = |text: &String| {
             let mut unknown = None;
             for names in scenarios {
-                match Limits::parse_named(text, *names) {
-                    Ok((metric, _)) => return Ok(metric.name(*names)),
-                    Err(error @ MetricError::Unknown(_)) => {
-                        unknown = unknown.or(Some(error.in_words(*names)));
-                    }
-                    Err(error) => anyhow::bail!("--limit: {}", error.in_words(*names)),
+                match Limits::parse(text, *names) {
+                    Ok((metric, _)) => return Ok(metric.to_string()),
+                    Err(error @ MetricError::Unknown { .. }) => unknown = unknown.or(Some(error.to_string())),
+                    Err(error) => anyhow::bail!("--limit: {error}"),
                 }
             }
             anyhow::bail!("--limit: {}", unknown.unwrap_or_default())
@@ -33,20 +34,11 @@ impl JudgingArgs {
         smallest: BTreeMap<Metric, f64>,
     ) -> anyhow::Result<Limits> {
         let mut asked = BTreeMap::new();
-        for (metric, limit) in self.limits.iter().filter_map(|text| Limits::parse_named(text, names).ok()) {
-            let name = metric.name(names);
+        for (metric, limit) in self.limits.iter().filter_map(|text| Limits::parse(text, names).ok()) {
+            let name = metric.to_string();
             let earlier = asked.insert(metric, limit);
             anyhow::ensure!(earlier.is_none_or(|earlier| earlier == limit), "--limit: {name} has two limits");
         }
-        Limits::new(asked, smallest).map_err(|error| anyhow::Error::msg(error.in_words(names)))
-    }
-}
-
-/// Lets no scenario pass while a metric with a limit was compared in none of them.
-pub(super) fn require(limited: &[String], comparisons: &mut [Comparison]) {
-    for metric in limited {
-        if !comparisons.iter().any(|comparison| comparison.has(metric)) {
-            comparisons.iter_mut().for_each(|comparison| comparison.decision.doubt_unmeasured(metric));
-        }
+        Ok(Limits::new(asked, smallest)?)
     }
 }

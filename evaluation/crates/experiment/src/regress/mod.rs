@@ -25,7 +25,7 @@ use std::{
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use evaluation_analysis::verdict::Verdict;
-use evaluation_report::ci;
+use evaluation_report::{ci, document::Format, terminal::coloured};
 use loadgen_console as console;
 use loadgen_scenario::Driver;
 
@@ -33,7 +33,6 @@ pub use self::recorded::compare;
 use self::{
     calibration::Calibration,
     git::Repository,
-    limits::require,
     plan::RepeatedScenario,
     series::{Built, Series},
     session::Session,
@@ -41,8 +40,9 @@ use self::{
 };
 use crate::{
     child::Interrupted,
-    gate::{Comparison, Finding, Limits, Looks, Rule, show},
+    gate::{Decision, Finding, Limits, Looks, Rule, decide, require, show},
     overlay,
+    runs::facts::{Difference, in_words},
 };
 
 /// The names of the two versions, and of the folders of their runs.
@@ -268,27 +268,27 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         ));
     }
     let session = Session::begin([base, head], judging.allow_same, &plans, runner_args)?;
-    let mut comparisons = Vec::new();
+    let mut decisions = Vec::new();
     for (index, limits) in limits.iter().enumerate() {
         let varied = [session.versions[index].varied(), judging.varied.clone()].concat();
         let rule = Rule { limits, looks, varied: &varied };
-        comparisons.push(run_until_clear(
+        decisions.push(run_until_clear(
             session.series(index)?,
             rule,
             runner_args.looks(),
             session.others(index),
         )?);
     }
-    require(&limited, &mut comparisons);
-    let markdown: String = comparisons.iter().map(Comparison::markdown).collect();
-    for (file, text) in [("regression.md", markdown), ("regression.json", show::all_as_json(&comparisons))] {
+    require(&limited, &mut decisions);
+    let markdown = show::render(&decisions, Format::Markdown);
+    for (file, text) in [("regression.md", markdown), ("regression.json", show::json(&decisions))] {
         let path = session.out.join(file);
         fs::write(&path, text).with_context(|| path.display().to_string())?;
     }
     console::aside(format_args!("all runs and results: {}", session.out.display()));
     // With several scenarios, one file would be named for all of them.
     let about = if let [only] = &args.scenarios[..] { Some(only.as_path()) } else { None };
-    tell(&comparisons, judging, about)
+    tell(&decisions, judging, about)
 }
 
 /// Executes pairs of runs until the results are clear, or were examined for the last time. `others` is the percentage of the
@@ -298,24 +298,23 @@ fn run_until_clear(
     rule: Rule<'_>,
     [first, last]: [usize; LOOKS],
     others: Option<f64>,
-) -> anyhow::Result<Comparison> {
+) -> anyhow::Result<Decision> {
     let name = &series.plan.name;
-    let mut comparison = loop {
+    let mut decision = loop {
         series.add_pair()?;
         let pairs = series.pairs();
-        let is_wrong = series.runs[1].last().is_some_and(|run| !run.numbers.violations.is_empty());
+        let is_wrong = series.runs[1].last().is_some_and(|run| !run.violations.is_empty());
         if is_wrong || pairs == first || pairs == last {
             let disturbed = others.and_then(|limit| series.disturbance.beyond(limit));
-            let comparison =
-                Comparison::of(name, &series.runs, rule, disturbed.as_deref()).map_err(incomparable)?;
-            if comparison.decision.verdict != Verdict::Inconclusive || pairs == last {
-                break comparison;
+            let decision = decide(name, &series.runs, rule, disturbed.as_deref())
+                .map_err(|found| incomparable(&found))?;
+            if decision.verdict != Verdict::Inconclusive || pairs == last {
+                break decision;
             }
             console::remark(format_args!("{name}: undecided after pair {pairs}"));
         }
     };
-    comparison.versions = Some(series.labels.clone());
-    let decision = &mut comparison.decision;
+    decision.versions = Some(series.labels.clone());
     if let Built::Custom(stage) = &mut series.built {
         decision.notes.append(&mut stage.notes);
         if let Some(doubt) = stage.doubt.take() {
@@ -328,11 +327,11 @@ fn run_until_clear(
         decision.notes.push(IF_UNDECIDED.to_owned());
     }
     if let Some(worst) = decision.worst {
-        let runs = series.runs.each_ref().map(|runs| runs[worst].numbers.run.clone());
-        let made = overlay::make_lean(&runs, Some(&series.out.join("worst-pair")))?;
+        let runs = series.runs.each_ref().map(|runs| runs[worst].path.clone());
+        let made = overlay::make(&runs, Some(&series.out.join("worst-pair")))?;
         decision.notes.push(format!("the pair to look at: {}", made.html.display()));
     }
-    Ok(comparison)
+    Ok(decision)
 }
 
 fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
@@ -351,9 +350,9 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
         if let Some(why) = session.others(index).and_then(|limit| series.disturbance.beyond(limit)) {
             anyhow::bail!("{} cannot be calibrated now: {why}", plan.name);
         }
-        let decision = Comparison::of(&plan.name, &series.runs, rule, None).map_err(incomparable)?.decision;
-        let facts = series.runs[0].first().map(|run| run.numbers.facts.clone()).unwrap_or_default();
-        console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision, plan.names())?))?;
+        let decision = decide(&plan.name, &series.runs, rule, None).map_err(|found| incomparable(&found))?;
+        let facts = series.runs[0].first().map(|run| run.facts.clone()).unwrap_or_default();
+        console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision)?))?;
         series.disturbance.in_words().iter().for_each(console::remark);
     }
     calibration.write(&args.calibration)?;
@@ -362,26 +361,26 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// The error for runs with these differences.
-fn incomparable(differences: Vec<String>) -> anyhow::Error {
+fn incomparable(differences: &[Difference]) -> anyhow::Error {
     let keys: Option<Vec<String>> =
-        differences.iter().map(|difference| source::varied_key(difference.split(' ').next()?).ok()).collect();
+        differences.iter().map(|found| source::varied_key(&found.name).ok()).collect();
     let advice =
         keys.map(|keys| format!("; if that is the change to judge, add --vary {}", keys.join(" --vary ")));
-    anyhow::anyhow!("these runs cannot be compared: {}{}", differences.join("; "), advice.unwrap_or_default())
+    anyhow::anyhow!("these runs cannot be compared: {}{}", in_words(differences), advice.unwrap_or_default())
 }
 
-fn tell(comparisons: &[Comparison], judging: &JudgingArgs, about: Option<&Path>) -> anyhow::Result<ExitCode> {
-    let suites: Vec<_> = comparisons.iter().map(Comparison::suite).collect();
+fn tell(decisions: &[Decision], judging: &JudgingArgs, about: Option<&Path>) -> anyhow::Result<ExitCode> {
+    let suites: Vec<_> = decisions.iter().map(Decision::suite).collect();
     ci::tell(&suites, judging.junit.as_deref(), about)?;
     let text = match judging.json {
-        true => show::all_as_json(comparisons),
-        false => comparisons
+        true => show::json(decisions),
+        false => decisions
             .iter()
-            .map(|one| evaluation_report::terminal::coloured(one.text(), one.decision.verdict))
+            .map(|one| coloured(show::render(std::slice::from_ref(one), Format::Terminal), one.verdict))
             .collect(),
     };
     console::print(&text)?;
-    let any = |verdict| comparisons.iter().any(|comparison| comparison.decision.verdict == verdict);
+    let any = |verdict| decisions.iter().any(|decision| decision.verdict == verdict);
     Ok(Verdict::of(any(Verdict::Fail), any(Verdict::Inconclusive)).into())
 }
 

@@ -10,7 +10,7 @@ use loadgen_run::describe_machine;
 use loadgen_scenario::{Driver, Edit, Scenario, ScenarioChange, ScenarioText, client::OperationNames};
 use toml::{Table, Value};
 
-use crate::{gate::expected, overlay::Facts};
+use crate::runs::facts::{Facts, expected};
 
 /// A scenario that is run many times, to compare two builds.
 #[derive(Debug)]

@@ -7,7 +7,10 @@ use std::{
 };
 
 use super::{JudgingArgs, same, tell};
-use crate::gate::{Comparison, JudgedRun, Looks, Numbers, Rule, read_judged, unfinished};
+use crate::{
+    gate::{Looks, Rule, decide, require},
+    runs::{Run, read_set, unfinished},
+};
 
 /// Carries out `evaluation compare`: judges recorded runs.
 ///
@@ -19,12 +22,10 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     let names = base.first().map(|run| run.profile.names).unwrap_or_default();
     let limited = judging.limited(&[names])?;
     let limits = judging.limits(names, BTreeMap::new())?;
-    let name = base.first().map_or_else(String::new, |run| run.numbers.scenario.clone());
-    let mut sides = [base, head];
-    JudgedRun::restore_released(&mut sides);
-    let [base, head] =
-        sides.each_ref().map(|runs| runs.iter().map(|run| run.numbers.clone()).collect::<Vec<Numbers>>());
-    let shared = if judging.allow_same { Vec::new() } else { same::recordings(&base, &head) };
+    let name = base.first().map_or_else(String::new, |run| run.scenario.clone());
+    let sides = [base, head];
+    let [base, head] = &sides;
+    let shared = if judging.allow_same { Vec::new() } else { same::recordings(base, head) };
     let pairs = base.len().min(head.len());
     anyhow::ensure!(
         shared.len() < pairs,
@@ -32,14 +33,12 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
         same::ADVICE
     );
     let rule = Rule { limits: &limits, looks: Looks { each: 1, scenarios: 1 }, varied: &judging.varied };
-    let mut comparison = Comparison::of(&name, &sides, rule, None).map_err(super::incomparable)?;
-    let decision = &mut comparison.decision;
-    decision.add_unpaired(&head[pairs..]);
+    let mut decision = decide(&name, &sides, rule, None).map_err(|found| super::incomparable(&found))?;
     if let Some(first) = shared.first() {
         decision.doubt(format!(
             "{} of the head's recordings are also the base's, such as {}; {}",
             shared.len(),
-            first.run.display(),
+            first.path.display(),
             same::ADVICE
         ));
     }
@@ -56,7 +55,7 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
         .notes
         .extend(unfinished.map(|run| format!("{} did not finish, and is not compared", run.display())));
     let unpaired = base[pairs..].iter().chain(&head[pairs..]);
-    let unpaired: Vec<String> = unpaired.map(|run| run.run.display().to_string()).collect();
+    let unpaired: Vec<String> = unpaired.map(|run| run.path.display().to_string()).collect();
     if !unpaired.is_empty() {
         decision.notes.push(format!(
             "{} runs of the larger set have no counterpart, and are not compared: {}",
@@ -65,25 +64,25 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
         ));
     }
     if let Some(worst) = decision.worst {
-        let [base, head] = [&base, &head].map(|runs| runs[worst].run.display());
+        let [base, head] = [base, head].map(|runs| runs[worst].path.display());
         decision.notes.push(format!("the pair to look at: `evaluation overlay {base} {head}`"));
     }
-    let mut comparisons = [comparison];
-    super::require(&limited, &mut comparisons);
-    tell(&comparisons, judging, None)
+    let mut decisions = [decision];
+    require(&limited, &mut decisions);
+    tell(&decisions, judging, None)
 }
 
 /// The runs of one side in the order in which they began, and the folders of those that left nothing to read. A run that was
 /// killed keeps its place, so that the others keep their counterparts.
-fn read_side(path: &Path) -> anyhow::Result<(Vec<JudgedRun>, Vec<PathBuf>)> {
-    let mut runs = read_judged(path)?;
+fn read_side(path: &Path) -> anyhow::Result<(Vec<Run>, Vec<PathBuf>)> {
+    let mut runs = read_set(path)?;
     let mut unread = Vec::new();
     for folder in unfinished(path) {
-        match JudgedRun::read(&folder) {
+        match Run::read(&folder) {
             Ok(run) => runs.push(run),
             Err(_) => unread.push(folder),
         }
     }
-    runs.sort_by_cached_key(|run| (run.numbers.started.clone(), run.numbers.run.clone()));
+    runs.sort_by_cached_key(|run| (run.started.clone(), run.path.clone()));
     Ok((runs, unread))
 }

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use loadgen_record::{Manifest, file, untrusted};
 use ring::digest::{Context, SHA256};
 
-use crate::gate::Numbers;
+use crate::runs::Run;
 
 /// What to do about it.
 pub(super) const ADVICE: &str = "for an A/A run, add --allow-same";
@@ -14,9 +14,9 @@ pub(super) const ADVICE: &str = "for an A/A run, add --allow-same";
 const MAX_BYTES: u64 = 256 << 20;
 
 /// The runs of the head that are also runs of the base, or copies of them.
-pub(super) fn recordings<'a>(base: &[Numbers], head: &'a [Numbers]) -> Vec<&'a Numbers> {
-    let base: BTreeSet<Vec<u8>> = base.iter().map(|run| identity(&run.run)).collect();
-    head.iter().filter(|run| base.contains(&identity(&run.run))).collect()
+pub(super) fn recordings<'a>(base: &[Run], head: &'a [Run]) -> Vec<&'a Run> {
+    let base: BTreeSet<Vec<u8>> = base.iter().map(|run| identity(&run.path)).collect();
+    head.iter().filter(|run| base.contains(&identity(&run.path))).collect()
 }
 
 /// The hash of a recording. Its manifest has that of its history.

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     child::{self, Interrupts},
-    gate::{JudgedRun, run_folders},
+    runs::{Run, run_folders},
 };
 
 /// The two versions, ready to run.
@@ -45,7 +45,7 @@ pub(super) struct Series<'a> {
     /// How much other programs have disturbed the runs.
     pub(super) disturbance: Disturbance,
     /// The runs of the base, and those of the head.
-    pub(super) runs: [Vec<JudgedRun>; 2],
+    pub(super) runs: [Vec<Run>; 2],
 }
 
 impl Series<'_> {
@@ -79,13 +79,13 @@ impl Series<'_> {
             if let Built::Custom(stage) = &mut self.built {
                 stage.end_run(side);
             }
-            self.runs[side].push(JudgedRun::read(&run)?);
+            self.runs[side].push(Run::read(&run)?);
         }
         if let Built::Custom(stage) = &mut self.built
             && stage.review()? == Review::StartAgain
         {
             for run in self.runs.iter_mut().flat_map(std::mem::take) {
-                fs::remove_dir_all(&run.numbers.run)?;
+                fs::remove_dir_all(&run.path)?;
             }
             return self.add_pair();
         }

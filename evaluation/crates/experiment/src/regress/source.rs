@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use loadgen_scenario::{Scenario, node, secrets::Secrets};
 
 use super::{build, git::Repository, plan::RepeatedScenario, same};
-use crate::gate::run_folders;
+use crate::runs::run_folders;
 
 /// Both programs record a run when they are called with `run SCENARIO --out DIR`. Only the second one can simulate a
 /// cluster.

@@ -9,8 +9,6 @@ use indicatif::ProgressBar;
 use loadgen_console as console;
 use tokio::time::timeout;
 
-pub use crate::overlay::page::link;
-
 /// The scenario with the fewest faults, in the run directory.
 pub const LEAST: &str = "least.toml";
 /// How often a search is asked for another run while none ends.

@@ -190,7 +190,7 @@ fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: 
 fn violated_rules(run: &RunDirectory, setup: &Setup) -> String {
     let violated = run.properties.all.iter().filter(|one| one.status() == Status::Fail);
     let mut table = crate::properties::table(&Vec::from_iter(violated.cloned()), MAX_LISTED);
-    table.rows.iter_mut().flatten().for_each(|cell| *cell = setup.redact(cell));
+    table.rows.iter_mut().flatten().for_each(|cell| cell.text = setup.redact(&cell.text));
     let mut text = String::new();
     markdown::list(&mut text, &table, Property::FILE);
     text

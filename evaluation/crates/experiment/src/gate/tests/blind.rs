@@ -23,7 +23,7 @@ fn what_can_only_be_seen_of_the_base_may_have_regressed() {
 
 #[test]
 fn a_run_tells_what_it_does_not_show() {
-    let blind = |run: &_| Numbers::of("somewhere".as_ref(), run, &assess(run)).blind;
+    let blind = |run: &_| Run::of("somewhere".as_ref(), run, &assess(run)).blind;
     let mut run = SyntheticRun::leader_kill().run();
     assert_eq!(blind(&run), BTreeSet::new());
     run.readback = None;

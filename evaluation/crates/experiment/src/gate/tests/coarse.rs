@@ -1,19 +1,19 @@
 //! Metrics that the runs of a custom system cannot measure precisely.
 
 use super::*;
-use crate::gate::metric::Profile;
+use crate::runs::Profile;
 
-const VIEW: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::View as u16));
+const VIEW: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::View as u16), "view");
 
 /// The verdict if `SEAL` is coarse, and in the head these factors of the base in turns. `steady` metrics never change.
 fn verdict(factors: [f64; 2], steady: &[Metric], asked: &[(Metric, f64)]) -> Verdict {
-    let pairs = pairs(12, |run, is_head| {
+    let mut pairs = pairs(12, |run, is_head| {
         let seal = if is_head { factors[run / 2 % 2] } else { 1.0 };
         steady.iter().map(|metric| (metric.clone(), 10.0)).chain([(SEAL, seal)]).collect()
     });
     let profile = Profile { has_unknown_noise: true, coarse: [SEAL].into(), ..Profile::default() };
-    let limits = Limits::new(asked.to_vec(), BTreeMap::new()).unwrap().with(profile);
-    decide(&pairs, &limits, TWO_LOOKS, None, &mut ChaCha8Rng::seed_from_u64(1)).unwrap().verdict
+    pairs.iter_mut().flatten().for_each(|run| run.profile = profile.clone());
+    decide_by(&sides(&pairs), &Limits::new(asked.to_vec(), BTreeMap::new()).unwrap(), None).unwrap().verdict
 }
 
 #[test]

@@ -2,17 +2,15 @@
 
 use super::*;
 
-fn same() -> Vec<[Numbers; 2]> {
+fn same() -> Vec<[Run; 2]> {
     pairs(12, |_, _| vec![(SEAL, 4.0)])
 }
 
 #[test]
 fn a_violation_fails_in_a_run_without_a_counterpart() {
-    let (base, mut head): (Vec<_>, Vec<_>) = same().into_iter().map(|[base, head]| (base, head)).unzip();
-    head.push(Numbers { violations: vec!["no_lost_ack: 1".to_owned()], ..numbers(24, &[]) });
-    let sides = Sides::of(base, head);
-    let mut decision = decided(&sides.pairs);
-    decision.add_unpaired(&sides.unpaired_heads);
+    let mut sides = sides(&same());
+    sides[1].push(Run { violations: vec!["no_lost_ack: 1".to_owned()], ..Run::with(24, &[]) });
+    let decision = decide_by(&sides, &Limits::default(), None).unwrap();
     assert_eq!(decision.verdict, Verdict::Fail);
     assert_eq!(decision.reasons, ["run-24: a check found violations: no_lost_ack: 1"]);
 }
@@ -20,12 +18,12 @@ fn a_violation_fails_in_a_run_without_a_counterpart() {
 #[test]
 fn a_limit_has_to_be_measured_in_some_scenario() {
     let of_memory = pairs(12, |_, _| vec![(Metric::Memory, 4.0)]);
-    let mut decisions = [same(), of_memory].map(|pairs| (String::new(), decided(&pairs)));
-    require([&SEAL, &Metric::Memory], &mut decisions);
-    assert!(decisions.iter().all(|(_, decision)| decision.verdict == Verdict::Pass));
-    require([&Metric::Syncs], &mut decisions);
-    assert_eq!(decisions[0].1.verdict, Verdict::Inconclusive);
-    assert_eq!(decisions[0].1.reasons, ["syncs has a limit, but the runs do not measure it"]);
+    let mut decisions = [same(), of_memory].map(|pairs| decided(&pairs));
+    require(&["seal.p50".to_owned(), "memory".to_owned()], &mut decisions);
+    assert!(decisions.iter().all(|decision| decision.verdict == Verdict::Pass));
+    require(&["syncs".to_owned()], &mut decisions);
+    assert_eq!(decisions[0].verdict, Verdict::Inconclusive);
+    assert_eq!(decisions[0].reasons, ["syncs has a limit, but the runs do not measure it"]);
 }
 
 #[test]
@@ -84,7 +82,8 @@ fn a_limit_that_the_head_broke_is_always_named() {
         }
         let decision = decided(&pairs);
         assert!(
-            show::text("a", &decision).contains(&format!("was not met in {head} of 12 runs of the head"))
+            show::render(std::slice::from_ref(&decision), Format::Terminal)
+                .contains(&format!("was not met in {head} of 12 runs of the head"))
         );
         decision.verdict
     };

@@ -53,22 +53,23 @@ fn a_limit_that_starvation_excuses_in_a_run_is_compared_as_broken() {
     let assessment = assess(&run);
     let limit = &assessment.limits[0];
     assert!(limit.undecided, "{}", limit.shown);
-    assert!(Numbers::of("somewhere".as_ref(), &run, &assessment).limits["ok_ratio >= 0.99"]);
+    assert!(Run::of("somewhere".as_ref(), &run, &assessment).limits["ok_ratio >= 0.99"]);
 
     // Other excuses count as they do for nodes that are idle, and so not starved.
     let operation = &mut run.history.operations[1_001];
     let [sent_ns, done_ns] = [2, 3].map(|later_s| Some(operation.due_ns + later_s * 1_000_000_000));
     *operation = operation.at(sent_ns, done_ns);
-    let starved = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
+    let starved = Run::of("somewhere".as_ref(), &run, &assess(&run));
     run.nodes.iter_mut().for_each(|sample| sample.cpu_percent = 2.0);
-    let idle = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
+    let idle = Run::of("somewhere".as_ref(), &run, &assess(&run));
     assert_eq!((starved.limits, starved.blind), (idle.limits, idle.blind));
 }
 
 #[test]
 fn limits_are_read_and_those_that_cannot_be_seen_refused() {
-    assert_eq!(Limits::parse("seal.p50=10%"), Ok((SEAL, 0.1)));
-    assert_eq!(Limits::parse("answered=1%"), Ok((Metric::Answered, 0.01)));
+    let parse = |text| Limits::parse(text, OperationNames::default());
+    assert_eq!(parse("seal.p50=10%"), Ok((SEAL, 0.1)));
+    assert_eq!(parse("answered=1%"), Ok((Metric::Answered, 0.01)));
     for (text, message) in [
         ("seal.p50", "invalid limit \"seal.p50\"; expected METRIC=PERCENT, for instance view.p50=10%"),
         (
@@ -78,9 +79,9 @@ fn limits_are_read_and_those_that_cannot_be_seen_refused() {
         ("seal.p50=2%", "seal.p50: the limit is 2 %, and must be from 5 to 10000 %"),
         ("answered=0.1%", "answered: the limit is 0.1 %, and must be from 0.5 to 10000 %"),
     ] {
-        assert_eq!(Limits::parse(text).unwrap_err().to_string(), message);
+        assert_eq!(parse(text).unwrap_err().to_string(), message);
     }
-    let unknown = Limits::parse("speed=10%").unwrap_err().to_string();
+    let unknown = parse("speed=10%").unwrap_err().to_string();
     assert!(
         unknown.starts_with("unknown metric \"speed\"; expected one of goodput, answered, p99"),
         "{unknown}"

@@ -7,65 +7,58 @@ mod limits;
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_analysis::{assessment::assess, verdict::Verdict};
+use evaluation_report::document::Format;
 use evaluation_synthetic::{Noise, SyntheticRun};
-use loadgen_scenario::{Arrival, OperationKind};
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use loadgen_scenario::{Arrival, OperationKind, client::OperationNames};
 
 use super::*;
+use crate::runs::{Metric, Run, Time, facts::in_words};
 
-const SEAL: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::Seal as u16));
+const SEAL: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::Seal as u16), "seal");
 const TWO_LOOKS: Looks = Looks { each: 2, scenarios: 1 };
 
-/// A run that comes to these numbers.
-fn numbers(started: usize, values: &[(Metric, f64)]) -> Numbers {
-    Numbers {
-        run: format!("run-{started}").into(),
-        scenario: "steady".to_owned(),
-        commit: None,
-        started: format!("{started:04}"),
-        facts: BTreeMap::from([("seed".to_owned(), "1".to_owned())]),
-        values: values.iter().cloned().collect(),
-        outages: BTreeMap::new(),
-        elections: 0,
-        violations: Vec::new(),
-        blind: BTreeSet::new(),
-        limits: BTreeMap::from([("ok_ratio >= 0.99".to_owned(), false)]),
-        interrupted: None,
-        caveat: None,
-    }
-}
-
 /// Pairs in turns; `values` gets the number of a run, and whether it is the head's.
-fn pairs(count: usize, mut values: impl FnMut(usize, bool) -> Vec<(Metric, f64)>) -> Vec<[Numbers; 2]> {
+fn pairs(count: usize, mut values: impl FnMut(usize, bool) -> Vec<(Metric, f64)>) -> Vec<[Run; 2]> {
     let pair = |place: usize| {
         let [base, head] =
             if place.is_multiple_of(2) { [2 * place, 2 * place + 1] } else { [2 * place + 1, 2 * place] };
-        [numbers(base, &values(base, false)), numbers(head, &values(head, true))]
+        [Run::with(base, &values(base, false)), Run::with(head, &values(head, true))]
     };
     (0..count).map(pair).collect()
 }
 
-fn decide_while(pairs: &[[Numbers; 2]], disturbed: Option<&str>) -> Result<Decision, Vec<String>> {
-    decide(pairs, &Limits::default(), TWO_LOOKS, disturbed, &mut ChaCha8Rng::seed_from_u64(1))
+fn sides(pairs: &[[Run; 2]]) -> [Vec<Run>; 2] {
+    [0, 1].map(|side| pairs.iter().map(|pair| pair[side].clone()).collect())
 }
 
-fn decided(pairs: &[[Numbers; 2]]) -> Decision {
+fn decide_by(sides: &[Vec<Run>; 2], limits: &Limits, disturbed: Option<&str>) -> Result<Decision, String> {
+    decide("steady", sides, Rule { limits, looks: TWO_LOOKS, varied: &[] }, disturbed)
+        .map_err(|found| in_words(&found))
+}
+
+fn decide_while(pairs: &[[Run; 2]], disturbed: Option<&str>) -> Result<Decision, String> {
+    decide_by(&sides(pairs), &Limits::default(), disturbed)
+}
+
+fn decided(pairs: &[[Run; 2]]) -> Decision {
     decide_while(pairs, None).unwrap()
 }
 
 /// Decides as `regress` does: half way, and at the end.
-fn regress(pairs: &[[Numbers; 2]]) -> Decision {
+fn regress(pairs: &[[Run; 2]]) -> Decision {
     let early = decided(&pairs[..pairs.len() / 2]);
     if early.verdict == Verdict::Inconclusive { decided(pairs) } else { early }
 }
 
 /// Twenty-four pairs of a machine as they are: runs differ by 3 %, it becomes slower by 15 % meanwhile, and something
 /// else keeps it busy in one run of forty. Of eight metrics, that of seals is `slower` in the head.
-fn noisy(noise: &mut Noise, slower: f64) -> Vec<[Numbers; 2]> {
-    let metrics = [Metric::Processor, Metric::Memory, Metric::Entries]
-        .into_iter()
-        .chain(OperationKind::ALL.into_iter().take(5).map(|kind| Metric::Median(kind.into())));
+fn noisy(noise: &mut Noise, slower: f64) -> Vec<[Run; 2]> {
+    let metrics = [Metric::Processor, Metric::Memory, Metric::Entries].into_iter().chain(
+        OperationKind::ALL
+            .into_iter()
+            .take(5)
+            .map(|kind| Metric::median(kind.into(), OperationNames::default())),
+    );
     let metrics: Vec<Metric> = metrics.collect();
     assert!(metrics.len() == 8 && metrics.contains(&SEAL));
     pairs(24, |run, is_head| {
@@ -101,12 +94,12 @@ fn of_200_changes_by_10_percent_190_are_found() {
 }
 
 /// Twelve pairs with ten kills in each run.
-fn kills(noise: &mut Noise, slower: f64) -> Vec<[Numbers; 2]> {
+fn kills(noise: &mut Noise, slower: f64) -> Vec<[Run; 2]> {
     let mut pairs = pairs(12, |_, _| vec![(Metric::Goodput, 100.0)]);
     for pair in &mut pairs {
         for (run, change) in pair.iter_mut().zip([1.0, slower]) {
             let median = noise.lognormal(12.0, 0.03) * change;
-            run.outages.insert("kill".to_owned(), (0..10).map(|_| noise.lognormal(median, 0.3)).collect());
+            run.set_kills((0..10).map(|_| noise.lognormal(median, 0.3)));
         }
     }
     pairs
@@ -118,11 +111,29 @@ fn an_outage_that_lasts_half_as_long_again_is_found_and_chance_is_not() {
     let alarms = (0..6).filter(|_| decided(&kills(&mut noise, 1.0)).verdict == Verdict::Fail).count();
     assert_eq!(alarms, 0);
     let decision = decided(&kills(&mut noise, 1.5));
-    let row = decision.rows.iter().find(|row| row.metric == Metric::Outage("kill".to_owned())).unwrap();
+    let row = decision.rows.iter().find(|row| row.metric == Metric::outages("kill")[0]).unwrap();
     assert_eq!((decision.verdict, row.finding), (Verdict::Fail, Finding::Regressed), "{row:?}");
     assert!(decision.reasons[0].starts_with("kill.unavailable.p50 is worse by +"), "{:?}", decision.reasons);
     let few = decided(&kills(&mut noise, 1.0)[..4]);
     assert!(few.reasons.iter().any(|why| why.contains("outages are not compared")), "{:?}", few.reasons);
+}
+
+#[test]
+fn faults_without_downtime_hold() {
+    let mut pairs = pairs(12, |_, _| vec![(Metric::Goodput, 100.0)]);
+    for [base, head] in &mut pairs {
+        base.set_kills([0.0; 10]);
+        head.set_kills([0.01; 10]);
+    }
+    assert_eq!(decided(&pairs).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_metric_without_a_limit_is_not_compared() {
+    let pairs =
+        pairs(12, |_, is_head| vec![(SEAL, 4.0), (Metric::MedianOfAll, if is_head { 8.0 } else { 4.0 })]);
+    let decision = decided(&pairs);
+    assert_eq!((decision.verdict, decision.rows.len()), (Verdict::Pass, 1));
 }
 
 #[test]
@@ -146,7 +157,7 @@ fn what_was_not_compared_never_holds() {
     half.iter_mut().step_by(2).for_each(|pair| pair[1].interrupted = Some("out of memory".to_owned()));
     assert_eq!(decided(&half).reasons, ["6 runs of the head are not complete, and 0 of the base"]);
     let mut few_kills = same(12);
-    few_kills.iter_mut().flatten().for_each(|run| drop(run.outages.insert("kill".to_owned(), vec![9.0])));
+    few_kills.iter_mut().flatten().for_each(|run| run.set_kills([9.0]));
     assert_eq!(decided(&few_kills).verdict, Verdict::Inconclusive);
 }
 
@@ -213,23 +224,23 @@ fn the_worst_pair_is_that_in_which_the_worst_metric_is() {
 fn unlike_runs_are_refused_with_what_differs() {
     let mut pairs = pairs(12, |_, _| vec![(SEAL, 4.0)]);
     pairs[3][1].facts.insert("seed".to_owned(), "2".to_owned());
-    assert_eq!(decide_while(&pairs, None).unwrap_err(), ["seed is 1 and 2"]);
+    assert_eq!(decide_while(&pairs, None).unwrap_err(), "seed is 1 and 2");
     // Each pair may have a seed of its own, and nothing else.
     pairs[3][0].facts.insert("seed".to_owned(), "2".to_owned());
     assert!(decide_while(&pairs, None).is_ok());
     pairs[3].iter_mut().for_each(|run| drop(run.facts.insert("load.clients".to_owned(), "64".to_owned())));
-    assert_eq!(decide_while(&pairs, None).unwrap_err(), ["load.clients is absent and 64"]);
+    assert_eq!(decide_while(&pairs, None).unwrap_err(), "load.clients is absent and 64");
 }
 
 #[test]
 fn a_run_comes_to_numbers() {
     let run = SyntheticRun::many_kills(20).run();
-    let numbers = Numbers::of("somewhere".as_ref(), &run, &assess(&run));
-    assert_eq!((numbers.outages["kill"].len(), numbers.elections), (20, 20));
+    let numbers = Run::of("somewhere".as_ref(), &run, &assess(&run));
+    assert_eq!((numbers.times(Time::Downtime, "kill").unwrap().count(), numbers.elections), (20, 20));
     assert!((numbers.values[&Metric::Goodput] - 500.0).abs() < 20.0, "{:?}", numbers.values);
     assert_eq!(numbers.values[&Metric::Answered], 100.0);
     assert!(numbers.limits.contains_key("ok_ratio >= 0.99"), "{:?}", numbers.limits);
-    assert!(numbers.values.contains_key(&Metric::Median(OperationKind::View.into())));
+    assert!(numbers.values.contains_key(&Metric::Median(OperationKind::View.into(), "view")));
     assert!(!numbers.values.contains_key(&Metric::Syncs), "nodes that were killed have counted anew");
     assert_eq!(numbers.facts["the driver"], "process");
 }
@@ -244,19 +255,18 @@ fn latencies_of_a_closed_loop_are_told_as_such() {
 
 #[test]
 fn a_decision_is_told_in_every_format() {
-    let decision = decided(&pairs(12, |_, is_head| vec![(SEAL, if is_head { 5.0 } else { 4.0 })]));
-    let text = show::text("steady", &decision);
+    let decisions = [decided(&pairs(12, |_, is_head| vec![(SEAL, if is_head { 5.0 } else { 4.0 })]))];
+    let text = show::render(&decisions, Format::Terminal);
     assert!(
         text.starts_with("steady: regressed, after 12 pairs: seal.p50 is worse by +25.0 to +25.0 %\n"),
         "{text}"
     );
-    let markdown = show::as_markdown("steady", &decision);
+    let markdown = show::render(&decisions, Format::Markdown);
     assert!(
         markdown.contains("| seal.p50 | 4.0 ms | 5.0 ms | +25.0 to +25.0 % | 5 % | regressed |"),
         "{markdown}"
     );
-    let json: serde_json::Value =
-        serde_json::from_str(&show::json(&[("steady".to_owned(), decision)])).unwrap();
+    let json: serde_json::Value = serde_json::from_str(&show::json(&decisions)).unwrap();
     let seal = &json["scenarios"][0]["metrics"][0];
     assert_eq!((&seal["name"], &seal["finding"]), (&"seal.p50".into(), &"regressed".into()));
 }
