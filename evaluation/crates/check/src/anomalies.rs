@@ -1,6 +1,6 @@
 //! The anomalies of the check `consistency`, each reduced to the operation that a reader should look at.
 
-use evaluation_consistency::{Anomaly, Diagnosis, Operation, Type};
+use evaluation_consistency::{Anomaly, Operation, Type};
 use evaluation_run::RunDirectory;
 
 use crate::consistency;
@@ -12,8 +12,6 @@ const DIRTY_READ: &str = "dirty read";
 pub struct Located<'a> {
     /// The anomaly, with all its operations.
     pub anomaly: &'a Anomaly,
-    /// What the checker knows about it.
-    pub diagnosis: &'a Diagnosis,
     /// The write that was lost, or the wrong answer, or else the last of the anomaly's operations during the load.
     pub operation: &'a Operation,
     /// When that ended, s.
@@ -24,7 +22,7 @@ impl<'a> Located<'a> {
     /// The node and the time of each wrong answer. If answers contradict each other, these are all their nodes, at the
     /// time of the last one.
     pub fn answers(&self) -> Vec<(&'a str, f64)> {
-        let wrong = &self.diagnosis.wrong_answers;
+        let wrong = &self.anomaly.diagnosis.wrong_answers;
         if !wrong.is_empty() {
             return wrong.iter().filter_map(|one| Some((one.node.as_deref()?, end_s(one)))).collect();
         }
@@ -35,7 +33,7 @@ impl<'a> Located<'a> {
     /// The name that all anomalies of one bug are likely to share. Whether a register shows a stale read, a lost write or
     /// a repeated one depends on what happens to be read next.
     pub fn class(&self) -> &'static str {
-        match self.diagnosis.variant {
+        match self.anomaly.diagnosis.variant {
             _ if self.is_dirty_read() => DIRTY_READ,
             Some("Failed write visible") => "failed write visible",
             Some("Unexpected value") => "unexpected",
@@ -76,12 +74,12 @@ impl<'a> Located<'a> {
 
     /// Whether an acknowledged write is gone.
     pub fn is_loss(&self) -> bool {
-        self.diagnosis.lost_write.is_some()
+        self.anomaly.diagnosis.lost_write.is_some()
     }
 
     /// The name of the anomaly, or the more exact one of a register's: `stale read`.
     pub fn kind(&self) -> String {
-        self.diagnosis.variant.map_or_else(|| self.class().to_owned(), str::to_lowercase)
+        self.anomaly.diagnosis.variant.map_or_else(|| self.class().to_owned(), str::to_lowercase)
     }
 }
 
@@ -97,14 +95,14 @@ fn end_s(operation: &Operation) -> f64 {
 pub fn anomalies(run: &RunDirectory) -> Vec<Located<'_>> {
     let load_s = run.end_s();
     let all = run.history.exchanges.standard.anomalies.get().into_iter().flatten();
-    let located = all.filter_map(|(anomaly, diagnosis)| {
+    let located = all.filter_map(|anomaly @ Anomaly { diagnosis, .. }| {
         let in_load = answered(anomaly).filter(|operation| end_s(operation) <= load_s);
         let last = in_load.max_by_key(|operation| operation.end);
         let lost = diagnosis.lost_write.as_ref();
         let lost = lost
             .and_then(|write| answered(anomaly).find(|operation| operation.start_index == write.start_index));
         let operation = lost.or(diagnosis.wrong_answers.first()).or(last).or(anomaly.operations.first())?;
-        Some(Located { anomaly, diagnosis, operation, at_s: end_s(operation) })
+        Some(Located { anomaly, operation, at_s: end_s(operation) })
     });
     let mut located: Vec<_> = located.collect();
     located.sort_by(|a, b| a.at_s.total_cmp(&b.at_s));

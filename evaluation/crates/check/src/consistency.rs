@@ -1,6 +1,6 @@
 //! The answers of a custom system obey the model of its workload.
 
-use evaluation_consistency::{Analysis, Anomaly, Diagnosis, Options, Validity};
+use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
 use evaluation_run::{RunDirectory, standard::StandardHistory};
 use loadgen_scenario::workload::{Ending, Model, ModelSpec, Workload};
 
@@ -39,16 +39,14 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     if let Some(reason) = evidence.cut_off().or_else(|| recorded.flaw.clone()) {
         return Examined::nothing_seen(reason);
     }
-    let (Analysis { validity, checked, summary, anomalies, counts }, diagnoses) =
-        match analyse(recorded, workload) {
-            Ok(analysis) => analysis,
-            Err(reason) => {
-                return Examined::nothing_seen(format!(
-                    "an answer of the client does not fit the workload: {reason}"
-                ));
-            }
-        };
-    let anomalies = Vec::from_iter(anomalies.into_iter().zip(diagnoses));
+    let Analysis { validity, checked, summary, anomalies, counts } = match analyse(recorded, workload) {
+        Ok(analysis) => analysis,
+        Err(reason) => {
+            return Examined::nothing_seen(format!(
+                "an answer of the client does not fit the workload: {reason}"
+            ));
+        }
+    };
     let result = match (validity, blind_spot(recorded, workload.model)) {
         (Validity::Invalid, _) => CheckResult::Fail {
             violations: counts.values().sum(),
@@ -63,17 +61,11 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
 }
 
 /// The three shortest of each name.
-fn examples(anomalies: &[(Anomaly, Diagnosis)]) -> impl Iterator<Item = &Anomaly> {
-    anomalies
-        .chunk_by(|a, b| a.0.name == b.0.name)
-        .flat_map(|same| same.iter().take(3))
-        .map(|(anomaly, _)| anomaly)
+fn examples(anomalies: &[Anomaly]) -> impl Iterator<Item = &Anomaly> {
+    anomalies.chunk_by(|a, b| a.name == b.name).flat_map(|same| same.iter().take(3))
 }
 
-fn analyse(
-    recorded: &StandardHistory,
-    workload: &Workload,
-) -> Result<(Analysis, Vec<Diagnosis>), Box<dyn std::error::Error>> {
+fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, Box<dyn std::error::Error>> {
     let model = match workload.model.name() {
         "set" if !recorded.has_earlier_rules => "set-full",
         name => name,
@@ -86,7 +78,7 @@ fn analyse(
     options.linearizable = workload.linearizable;
     options.no_final_read = !recorded.has_final_answer;
     options.all_anomalies = true;
-    Ok(evaluation_consistency::diagnose(&recorded.history, model.parse()?, &options)?)
+    Ok(evaluation_consistency::check(&recorded.history, model.parse()?, &options)?)
 }
 
 /// What a valid history does not show, if anything.
@@ -110,13 +102,10 @@ pub fn drawings(run: &RunDirectory) -> Vec<String> {
 }
 
 /// The anomalies of the check `consistency`, sorted by name. This checks the history, unless that has been done.
-pub fn diagnosed(run: &RunDirectory) -> &[(Anomaly, Diagnosis)] {
+pub fn diagnosed(run: &RunDirectory) -> &[Anomaly] {
     let recorded = &run.history.exchanges.standard;
     recorded.anomalies.get_or_init(|| {
         let found = run.scenario.cluster.workload().and_then(|workload| analyse(recorded, workload).ok());
-        found
-            .into_iter()
-            .flat_map(|(analysis, diagnoses)| analysis.anomalies.into_iter().zip(diagnoses))
-            .collect()
+        found.map(|analysis| analysis.anomalies).unwrap_or_default()
     })
 }

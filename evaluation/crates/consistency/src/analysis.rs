@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::Type;
+use crate::{Diagnosis, Type};
 
 /// Maximum number of operations that a text or a drawing shows.
 pub(crate) const MAX_DRAWN: usize = 24;
@@ -47,6 +47,9 @@ pub struct Anomaly {
     pub operations: Vec<Operation>,
     /// The edges of a cycle, one from each operation. Other anomalies have none.
     pub edges: Vec<Edge>,
+    /// What the explanation says, as data.
+    #[serde(skip)]
+    pub diagnosis: Diagnosis,
 }
 
 /// An operation in a counter-example.

@@ -23,7 +23,7 @@ pub(crate) struct Findings {
     /// Something that the model allows, but that a user wants to know.
     pub remark: Option<String>,
     lists_all: bool,
-    anomalies: Vec<(Anomaly, Diagnosis)>,
+    anomalies: Vec<Anomaly>,
     counts: BTreeMap<&'static str, u64>,
 }
 
@@ -85,7 +85,7 @@ impl Findings {
         };
         if *count <= most {
             let (explanation, operations, edges) = describe();
-            self.anomalies.push((Anomaly { name, explanation, operations, edges }, diagnosis()));
+            self.anomalies.push(Anomaly { name, explanation, operations, edges, diagnosis: diagnosis() });
         }
     }
 
@@ -98,12 +98,7 @@ impl Findings {
         }
     }
 
-    pub fn conclude(
-        self,
-        history: &History,
-        model: Model,
-        isolation: Isolation,
-    ) -> (Analysis, Vec<Diagnosis>) {
+    pub fn conclude(self, history: &History, model: Model, isolation: Isolation) -> Analysis {
         let Self { checked, undecided, remark, mut anomalies, counts, .. } = self;
         let promise = match model {
             Model::CasRegister | Model::KeyValue => "linearizable",
@@ -132,8 +127,7 @@ impl Findings {
         };
         let remark = remark.map(|remark| format!("; {remark}")).unwrap_or_default();
         let summary = format!("{result}{remark}; {checked} of {} operations checked", history.len());
-        anomalies.sort_by_key(|(anomaly, _)| (anomaly.name, anomaly.operations.len()));
-        let (anomalies, diagnoses) = anomalies.into_iter().unzip();
-        (Analysis { validity, checked, summary, anomalies, counts }, diagnoses)
+        anomalies.sort_by_key(|anomaly| (anomaly.name, anomaly.operations.len()));
+        Analysis { validity, checked, summary, anomalies, counts }
     }
 }

@@ -53,15 +53,6 @@ use self::{
 /// Without a successful operation, the result is [`Validity::Unknown`]. It is an error if an operation does not belong to
 /// the model, or has a value of the wrong shape.
 pub fn check(history: &History, model: Model, options: &Options) -> Result<Analysis, CheckError> {
-    diagnose(history, model, options).map(|(analysis, _)| analysis)
-}
-
-/// Like [`check`], with a diagnosis for each of [`Analysis::anomalies`].
-pub fn diagnose(
-    history: &History,
-    model: Model,
-    options: &Options,
-) -> Result<(Analysis, Vec<Diagnosis>), CheckError> {
     let objects = Object::all(history, model)?;
     let mut findings = Findings::new(options.all_anomalies);
     let mut level = options.isolation.level();

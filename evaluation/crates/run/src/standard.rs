@@ -6,7 +6,7 @@ use std::{
     sync::OnceLock,
 };
 
-use evaluation_consistency::{Anomaly, Diagnosis, Event, History, Type};
+use evaluation_consistency::{Anomaly, Event, History, Type};
 use loadgen_record::{
     Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients,
 };
@@ -128,7 +128,7 @@ pub struct StandardHistory {
     /// Why events are missing.
     pub flaw: Option<String>,
     /// What the check has found, so that a report need not repeat it.
-    pub anomalies: OnceLock<Vec<(Anomaly, Diagnosis)>>,
+    pub anomalies: OnceLock<Vec<Anomaly>>,
     pub(crate) processes: u64,
 }
 

@@ -72,7 +72,7 @@ fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec
 /// Says who gave the wrong answers of these episodes, and when.
 fn attribute(run: &RunDirectory, finding: &mut Violation, episodes: &[&Episode<'_>], total: u64) {
     let all = episodes.iter().flat_map(|episode| episode.anomalies.iter().map(move |one| (one, *episode)));
-    let is_certain = |one: &Located<'_>| !one.diagnosis.wrong_answers.is_empty();
+    let is_certain = |one: &Located<'_>| !one.anomaly.diagnosis.wrong_answers.is_empty();
     let has_culprit = all.clone().any(|(one, _)| is_certain(one));
     let mut answers = Vec::new();
     for (one, episode) in all.filter(|(one, _)| is_certain(one) == has_culprit) {

@@ -2,7 +2,7 @@
 
 use evaluation_consistency::{
     Analysis, CheckError, Event, History, HistoryError, Isolation, Model, Options, Type, Validity, check,
-    diagnose, read,
+    read,
 };
 use serde_json::json;
 
@@ -49,7 +49,11 @@ fn a_diagnosis_names_the_wrong_answer_unless_either_of_two_may_be_wrong() {
         (Model::UniqueIds, &["generate 1", "generate 1"], &[]),
     ];
     for (model, operations, nodes) in cases {
-        let found = diagnose(&serial_history(operations), model, &Options::default()).unwrap().1.remove(0);
+        let found = check(&serial_history(operations), model, &Options::default())
+            .unwrap()
+            .anomalies
+            .remove(0)
+            .diagnosis;
         let found = Vec::from_iter(found.wrong_answers.into_iter().filter_map(|answer| answer.node));
         assert_eq!(found, nodes, "{operations:?}");
     }
@@ -64,7 +68,11 @@ fn a_diagnosis_names_the_write_that_was_lost() {
         (Model::Queue, &["enqueue 1", "drain nil => []"], None, Some(0)),
     ];
     for (model, operations, variant, lost) in cases {
-        let found = diagnose(&serial_history(operations), model, &Options::default()).unwrap().1.remove(0);
+        let found = check(&serial_history(operations), model, &Options::default())
+            .unwrap()
+            .anomalies
+            .remove(0)
+            .diagnosis;
         assert_eq!((found.variant, found.lost_write.map(|write| write.start_index)), (variant, lost));
     }
 }
