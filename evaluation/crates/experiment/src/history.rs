@@ -11,7 +11,7 @@ use loadgen_record::{RecordError, untrusted};
 use ring::digest::{Context, SHA256};
 
 use crate::runs::{
-    Metric, Run, SetError,
+    Metric, Run, SHORTEST_MS, SetError,
     facts::{FOLDER, Facts},
     identify, run_folders,
 };
@@ -172,8 +172,10 @@ fn cells(run: &Run) -> Vec<(String, String)> {
     let commit = run.commit.clone().unwrap_or_else(|| "unknown".to_owned());
     let about = ABOUT.map(str::to_owned).into_iter().zip([run.started.clone(), run.folder_name(), commit]);
     let metrics = run.compared().cloned().chain(run.outages().flat_map(|(kind, _)| Metric::outages(kind)));
-    let values =
-        metrics.filter_map(|metric| Some((metric.to_string(), format!("{:.6}", run.value(&metric)?))));
+    let values = metrics.filter_map(|metric| {
+        let least = if matches!(metric, Metric::Faults(..)) { SHORTEST_MS } else { 0.0 };
+        Some((metric.to_string(), format!("{:.6}", run.value(&metric)?.max(least))))
+    });
     let last = [(VERDICT, run.verdict.name().to_owned()), (DEFINITIONS, Metric::DEFINITIONS.to_string())];
     about.chain(values).chain(last.map(|(name, cell)| (name.to_owned(), cell))).collect()
 }
@@ -216,6 +218,13 @@ mod tests {
         assert!(one.lines().next().unwrap().contains(",kill.unavailable.p50,"), "{one}");
         assert!(two.starts_with(&one) && two.lines().count() == 3, "{two}");
         assert!(two.lines().last().unwrap().starts_with("2026-11-22T01:55:36Z,two,fcd257a,"), "{two}");
+    }
+
+    #[test]
+    fn a_fault_without_downtime_is_stored_as_the_shortest_outage() {
+        let mut run = Run::with(0, &[]);
+        run.set_kills([0.0]);
+        assert!(cells(&run).contains(&("kill.unavailable.p50".to_owned(), "0.100000".to_owned())));
     }
 
     #[test]

@@ -13,10 +13,10 @@ use rand_chacha::ChaCha8Rng;
 use super::{
     Limits, Looks,
     broken::{blind, broken, broken_by},
-    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, SHORTEST_MS, estimates, is_exact},
+    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, estimates, is_exact},
     pairs::{Pair, Whole, is_alternating, unlike},
 };
-use crate::runs::{Metric, Profile, Run, facts::Difference};
+use crate::runs::{Metric, Profile, Run, SHORTEST_MS, facts::Difference};
 
 /// Elections in this many runs of the head are doubted if the base has none.
 const FEW_RUNS: usize = 3;

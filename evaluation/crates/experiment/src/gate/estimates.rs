@@ -7,7 +7,7 @@ use loadgen_record::statistics::Distribution;
 use rand::Rng;
 
 use super::pairs::{Pair, Whole};
-use crate::runs::{Metric, Quantile, Time};
+use crate::runs::{Metric, Quantile, SHORTEST_MS, Time};
 
 /// The total probability of a false alarm, for all metrics, scenarios and looks together.
 pub(super) const ALPHA: f64 = 0.01;
@@ -23,8 +23,6 @@ const RESAMPLES_A_TEST: usize = 1_000;
 pub(super) const MIN_RUNS: usize = 8;
 /// Minimum number of faults on each side for the median and for the 99th percentile of outages.
 pub(super) const MIN_FAULTS: [usize; 2] = [50, 100];
-/// Shorter outages count as this long, because 0 has no ratio, ms.
-pub(super) const SHORTEST_MS: f64 = 0.1;
 
 /// How often the results are examined before they are final. Each look could raise a false alarm.
 #[derive(Debug, Clone, Copy)]

@@ -17,6 +17,8 @@ pub(crate) const MIN_LIMIT: f64 = 0.05;
 const TAIL_LIMIT: f64 = 0.25;
 /// How much smaller the answered part may become: one more unanswered operation in 200. It has almost no noise.
 const ANSWERED_LIMIT: f64 = 0.005;
+/// Where versions are compared, shorter outages count as this long, because 0 has no ratio, ms.
+pub(crate) const SHORTEST_MS: f64 = 0.1;
 
 /// One figure of a run. Tables have them in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

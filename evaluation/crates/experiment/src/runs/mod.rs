@@ -29,7 +29,7 @@ pub use self::{
 };
 pub(crate) use self::{
     folders::{identify, read_set, run_folders, unfinished},
-    metric::MIN_LIMIT,
+    metric::{MIN_LIMIT, SHORTEST_MS},
     profile::Profile,
 };
 
