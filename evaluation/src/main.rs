@@ -28,7 +28,6 @@ use evaluation_hunt::{self as hunt, AttemptArgs, HuntArgs, LearnArgs, ReplayArgs
 use evaluation_report::{
     Made, ci, summary_json,
     terminal::{self, Detail},
-    words,
 };
 use evaluation_run::escape;
 use indicatif::ProgressBar;
@@ -168,7 +167,8 @@ enum Command {
     /// Regenerate the report and the summary of a recorded run.
     ///
     /// Reads nothing but this directory, and replaces report.html, report.md, summary.json, the
-    /// derived tables and the figures in it. A run that was killed is reported as far as it got.
+    /// derived tables and the figures in it. The summary of another version is kept as summary.original.json.
+    /// A run that was killed is reported as far as it got.
     #[command(after_help = EXIT_CODES)]
     Report {
         /// The run directory, or the folder of an experiment.
@@ -384,7 +384,7 @@ fn report(
     about: Option<&Path>,
     data: Option<loadgen_run::HeldData>,
 ) -> anyhow::Result<ExitCode> {
-    let made = show("making the report", || evaluation_report::make_lean(run)).map_err(anyhow::Error::from);
+    let made = show("making the report", || evaluation_report::make(run)).map_err(anyhow::Error::from);
     let made = made.map_err(|error| {
         let is_full = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::StorageFull;
         match error.chain().filter_map(|cause| cause.downcast_ref()).any(is_full) {
@@ -405,12 +405,7 @@ fn report(
     let text = if json {
         summary_json(&run, &assessment)
     } else {
-        let note =
-            words::earlier_rules(&run, &assessment).map(|note| format!("note: {}\n", escape::line(&note)));
-        terminal::coloured(
-            terminal::render_run(&run, &assessment, &html, detail),
-            assessment.judgement.verdict,
-        ) + &note.unwrap_or_default()
+        terminal::coloured(terminal::render(&run, &assessment, &html, detail), assessment.judgement.verdict)
     };
     console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(assessment.judgement.verdict.into())

@@ -9,7 +9,7 @@ mod small;
 use std::{path::Path, sync::LazyLock};
 
 use evaluation_analysis::assessment::assess;
-use evaluation_report::{figure, summary::Summary, terminal};
+use evaluation_report::{figure, summary_json, terminal};
 use evaluation_run::RunDirectory;
 use libfuzzer_sys::fuzz_target;
 use loadgen_record::file;
@@ -46,8 +46,8 @@ fuzz_target!(|data: &[u8]| {
 fn evaluate(path: &Path, draw: bool) {
     let Ok(run) = RunDirectory::open(path) else { return };
     let assessment = assess(&run);
-    assert!(Summary::of(&run, &assessment).to_json().len() > 2);
-    assert!(!terminal::render(&assessment, path).is_empty());
+    assert!(summary_json(&run, &assessment).len() > 2);
+    assert!(!terminal::render(&run, &assessment, path, terminal::Detail::Brief).is_empty());
     if draw {
         // Figures that would be too high are refused.
         let _ = figure::all(&run, &assessment);

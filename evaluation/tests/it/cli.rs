@@ -72,6 +72,8 @@ fn write_run(root: &Path, driver: &str) -> PathBuf {
         stood_still_s: None,
         clock_error_s: None,
         cluster_bytes: None,
+        rules: Some(Manifest::RULES),
+        interruptions: Vec::new(),
         load_began: None,
     };
     manifest.write(&folder.join(file::MANIFEST)).unwrap();

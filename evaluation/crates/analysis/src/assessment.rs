@@ -14,7 +14,6 @@ use crate::{
     findings::{self, Finding},
     limit::{self, LimitReport},
     load::LoadFigures,
-    released,
     series::{self, Bucket},
     verdict::{self, Judgement},
     waits::{self, Wait},
@@ -108,7 +107,7 @@ impl Assessment {
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
     let checks = evaluation_check::run_all(run);
-    let limits = released::limits(run, &failovers).unwrap_or_else(|| limit::evaluate(run, &failovers));
+    let limits = limit::evaluate(run, &failovers);
     let findings = findings::find(run, &failovers, &checks, &limits);
     let by_operation = Tally::by_kind(run.rows().iter(), run.precision());
     let series = series::of_run(run);

@@ -25,8 +25,7 @@ pub(crate) fn beyond_set_tolerances(run: &RunDirectory) -> Vec<Unsteady> {
 /// Names the user's own requests that have ended beyond a default tolerance.
 pub fn warnings(run: &RunDirectory) -> Vec<String> {
     let pass = &run.scenario.pass;
-    let applies = |kind: OperationId| kind.built_in().is_none() && !run.has_first_definitions();
-    let found = compare(run, |kind| applies(kind).then_some(Tolerance::DEFAULT));
+    let found = compare(run, |kind| kind.built_in().is_none().then_some(Tolerance::DEFAULT));
     let warnings = found.into_iter().filter_map(|Unsteady { state, subject, detail, .. }| {
         let (what, key) = match state {
             State::Failing | State::Unanswered if pass.error_tolerance.is_none() => {

@@ -19,7 +19,6 @@ pub mod load;
 
 pub mod quantile_line;
 mod range_maximum;
-pub mod released;
 pub mod series;
 mod tally;
 

@@ -67,7 +67,7 @@ fn examples(anomalies: &[Anomaly]) -> impl Iterator<Item = &Anomaly> {
 
 fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, Box<dyn std::error::Error>> {
     let model = match workload.model.name() {
-        "set" if !recorded.has_earlier_rules => "set-full",
+        "set" => "set-full",
         name => name,
     };
     let mut options = Options::default();

@@ -186,7 +186,7 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         let mut report = CheckReport { check, required, result, operations, effort };
         // A scenario without a list of checks has all of them, and that is also how it is recorded.
         let is_named = required && run.scenario.pass.history.len() < HistoryCheck::ALL.len();
-        if is_named && report.is_idle() && run.release().is_none() {
+        if is_named && report.is_idle() {
             let reason = "the scenario asks for it, but the run gave it nothing to examine".to_owned();
             report.result = CheckResult::Inconclusive { reason };
         }

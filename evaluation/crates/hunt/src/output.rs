@@ -10,7 +10,7 @@ use std::{
 use evaluation_analysis::verdict::Verdict;
 use evaluation_experiment::search::LEAST;
 use evaluation_report::{
-    Folder, Made, ci, make_lean_about, summary_json,
+    Folder, Made, ci, make_about, summary_json,
     terminal::{self, Detail},
 };
 use evaluation_run::escape;
@@ -53,7 +53,7 @@ pub(crate) fn save(
 
 /// Makes the report of a finding's run.
 pub(crate) fn report(entry: &Entry) -> Result<()> {
-    Ok(entry.folder.iter().try_for_each(|folder| make_lean_about(folder, &entry.signature).map(drop))?)
+    Ok(entry.folder.iter().try_for_each(|folder| make_about(folder, Some(&entry.signature)).map(drop))?)
 }
 
 /// The result of a hunt or a replay.
@@ -83,10 +83,10 @@ impl Conclusion<'_> {
         let mut suite =
             ci::Suite { name: args.run.name(), verdict: ci::Outcome::of(verdict, reason.as_slice()), cases };
         if let Some((folder, signature)) = failure.filter(|_| args.json || suite.cases.is_empty()) {
-            let Made { run, assessment, html } = make_lean_about(folder, signature)?;
+            let Made { run, assessment, html } = make_about(folder, Some(signature))?;
             json = serde_json::from_str(&summary_json(&run, &assessment))?;
             if suite.cases.is_empty() {
-                text = terminal::render_run(&run, &assessment, &html, detail);
+                text = terminal::render(&run, &assessment, &html, detail);
                 suite = ci::of_run(&run, &assessment);
             }
         }

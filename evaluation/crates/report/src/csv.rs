@@ -3,15 +3,12 @@
 use evaluation_analysis::{
     anomalies::Episode,
     failover::{Failover, Recover, Unavailable},
-    released::{self, Gaps},
     series::Bucket,
     waits::Wait,
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::{ErrorCount, RunDirectory, escape::cell};
 use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, client::OperationNames};
-
-use crate::deprecated;
 
 /// The columns of an outage, after its name.
 const OUTAGE: [&str; 12] = [
@@ -30,7 +27,7 @@ const OUTAGE: [&str; 12] = [
 ];
 
 /// One row a fault.
-pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> String {
+pub fn failover(run: &RunDirectory, failovers: &[Failover]) -> String {
     let names = run.scenario.operation_names();
     let mut header: Vec<String> = [
         "fault",
@@ -59,7 +56,6 @@ pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> St
     let recorded = || OperationKind::ALL.into_iter().filter(|kind| *kind != OperationKind::Album);
     header.extend(columns_of(recorded().map(OperationKind::name)));
     header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
-    header.extend(deprecated::header());
     let standard = || OperationKind::KNOWN.into_iter().skip(OperationKind::ALL.len());
     header.extend(columns_of(standard().map(OperationKind::name)));
     // A named request has the columns with its name, which may be that of a built-in operation.
@@ -72,7 +68,8 @@ pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> St
         ["elect_at_least_ms", "elect_at_most_ms", "recover_at_most_ms", "detected_at_s"].map(str::to_owned),
     );
     let mut rows = vec![header];
-    for (fault, gaps) in failovers.iter().zip(gaps) {
+    for fault in failovers {
+        let (elect_at_least_ms, elect_at_most_ms) = fault.elect_ms().unzip();
         let mut row = vec![
             fault.index.to_string(),
             fault.kind.clone(),
@@ -82,7 +79,7 @@ pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> St
             number(Some(fault.injected_s)),
             number(fault.healed_s),
             number(fault.settled_s),
-            number(fault.elect.ms().and(released::elect_ms(run, fault))),
+            number(elect_at_most_ms),
             number(fault.recover.ms()),
             fault.lost_work.to_string(),
             matches!(fault.recover, Recover::Undecided { .. }).to_string(),
@@ -96,11 +93,12 @@ pub fn failover(run: &RunDirectory, failovers: &[Failover], gaps: &[Gaps]) -> St
         row.extend(cells_of(recorded().map(fixed), fault));
         let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
         row.extend(kinds.map(|kind| kind.map_or("", |kind| names.of(kind)).to_owned()));
-        row.extend(deprecated::cells(gaps, names));
         row.extend(cells_of(standard().map(fixed), fault));
         row.extend(cells_of(names.own().filter(is_new).map(|(kind, _)| Some(kind)), fault));
-        let (least, most) = fault.elect_ms().unzip();
-        row.extend([least, most, fault.recover_ms().map(|(_, most)| most), fault.detected_s].map(number));
+        row.extend(
+            [elect_at_least_ms, elect_at_most_ms, fault.recover_ms().map(|(_, most)| most), fault.detected_s]
+                .map(number),
+        );
         rows.push(row);
     }
     text(rows)

@@ -97,6 +97,11 @@ impl Folder {
         Err(failed(&self.path.join(name), Errno::EXIST))
     }
 
+    /// Whether anything has this name, even a broken link.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        statat(&self.handle, name, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+    }
+
     fn is_link(&self, name: &str) -> bool {
         statat(&self.handle, name, AtFlags::SYMLINK_NOFOLLOW)
             .is_ok_and(|about| FileType::from_raw_mode(about.st_mode) == FileType::Symlink)

@@ -94,8 +94,8 @@ pub(crate) fn render(
         h1 { (name) }
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
-        @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
-        @if traffic::is_unchecked(Some(run), assessment) { p { "Note: the responses were not checked." } }
+        @for note in [words::original_verdict(run), words::not_recorded(run)].into_iter().flatten() { p { "Note: " (note) "." } }
+        @if traffic::is_unchecked(run, assessment) { p { "Note: the responses were not checked." } }
         @for text in words::excused(run) { p { "Excused: " (text) "." } }
         @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
         @if let Some(cause) = cause { (finding::cause(cause)) }
@@ -317,10 +317,13 @@ fn scenario(run: &RunDirectory) -> Markup {
 
 /// The files that have any content in this run.
 fn files(run: &RunDirectory) -> Markup {
+    use evaluation_run::Unrecorded;
     use loadgen_record::file;
     let has_content = |name| match name {
+        file::EVIDENCE if run.lacks(Unrecorded::FaultEvidence) => false,
         crate::file::FAILOVER | file::EVIDENCE => !run.scenario.faults.is_empty(),
         crate::file::ANOMALIES => run.scenario.checks_history(),
+        crate::file::ORIGINAL_SUMMARY => run.original.is_some(),
         file::EVENTS => !run.events.is_empty(),
         file::NODES => !run.nodes.is_empty(),
         file::COMPLETED_TASKS => !run.tasks.is_empty(),
@@ -331,6 +334,6 @@ fn files(run: &RunDirectory) -> Markup {
         _ => true,
     };
     html! {
-        dl { @for (name, what) in crate::files().filter(|(name, _)| has_content(*name)) { dt { code { (name) } } dd { (what) } } }
+        dl { @for (name, what) in crate::FILES.iter().filter(|(name, _)| has_content(*name)) { dt { code { (name) } } dd { (what) } } }
     }
 }

@@ -6,7 +6,6 @@ mod bug_report;
 mod cause;
 pub mod ci;
 pub mod csv;
-mod deprecated;
 pub mod document;
 pub mod environment;
 mod explorer;
@@ -32,20 +31,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use deprecated::summary_json;
 use evaluation_analysis::{
     anomalies::episodes,
     assessment::{Assessment, assess},
-    released,
 };
-use evaluation_run::{RunDirectory, RunDirectoryError};
+use evaluation_run::{OriginalSummary, RunDirectory, RunDirectoryError};
 pub use folder::{Folder, check_writable, link};
 use loadgen_record::{file as recorded, formats, untrusted};
 
 use self::figure::{Figure, PaintError};
-
-/// The size up to which the version of an existing summary is read, bytes.
-const MAX_SUMMARY: u64 = 64 << 20;
 
 /// Names of the derived files.
 pub mod file {
@@ -55,6 +49,8 @@ pub mod file {
     pub const MARKDOWN: &str = "report.md";
     /// The report for scripts.
     pub const SUMMARY: &str = "summary.json";
+    /// The summary that another version of the program wrote.
+    pub const ORIGINAL_SUMMARY: &str = super::OriginalSummary::FILE;
     /// The main figures, one in each row.
     pub const TABLE: &str = "summary.csv";
     /// The four figures of every fault.
@@ -72,34 +68,17 @@ pub mod file {
 }
 
 /// All files of a run directory, with a description.
-pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let (derived, recorded) = FILES.split_at(5);
-    let tables = [
-        (file::TABLE, "throughput, errors, latency and downtime, one figure per row"),
-        (file::WAITS, "latency spikes, with their causes and the evidence"),
-        (file::ERRORS, "errors, by operation and message"),
-        (file::ANOMALIES, "each anomaly with its time, node and nearest fault; only if a check has failed"),
-    ];
-    let machine =
-        (recorded::MACHINE, "host fsync latency, timer delay and pressure (PSI); not for simulated runs");
-    let evidence = (recorded::EVIDENCE, "what each fault did; only of runs with faults");
-    let transitions = (recorded::TRANSITIONS, "when a node was first seen unreachable or without a leader");
-    let tasks = (recorded::COMPLETED_TASKS, "the seals that each node completed in each stage");
-    derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([
-        machine,
-        evidence,
-        transitions,
-        tasks,
-    ])
-}
-
-/// The first fifteen of the [`files`]. The length is part of its type, so it does not grow.
-pub const FILES: [(&str, &str); 15] = [
+const FILES: &[(&str, &str)] = &[
     (file::HTML, "this report: one file that needs nothing else"),
     (file::MARKDOWN, "the same in short, for CI summaries"),
     (file::SUMMARY, "verdict, counts, latencies, faults, checks and limits, for scripts"),
+    (file::ORIGINAL_SUMMARY, "the summary that another version of the program wrote"),
     (file::FAILOVER, "the failover figures, one row per fault"),
     (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per 100 ms"),
+    (file::TABLE, "throughput, errors, latency and downtime, one figure per row"),
+    (file::WAITS, "latency spikes, with their causes and the evidence"),
+    (file::ERRORS, "errors, by operation and message"),
+    (file::ANOMALIES, "each anomaly with its time, node and nearest fault; only if a check has failed"),
     ("figures/", "every figure as PNG and SVG"),
     (recorded::SCENARIO, "the scenario as it ran, with all defaults"),
     (recorded::MANIFEST, "what ran where: versions, machine, seed, nodes"),
@@ -110,6 +89,10 @@ pub const FILES: [(&str, &str); 15] = [
     (recorded::STAGES, "how long each stage of a write took, one row per node and stage"),
     (recorded::READBACK, "what every node held after the last heal; the checks compare it with the history"),
     ("nodes/", "configuration and log of each node that the run started"),
+    (recorded::MACHINE, "host fsync latency, timer delay and pressure (PSI); not for simulated runs"),
+    (recorded::EVIDENCE, "what each fault did; only of runs with faults"),
+    (recorded::TRANSITIONS, "when a node was first seen unreachable or without a leader"),
+    (recorded::COMPLETED_TASKS, "the seals that each node completed in each stage"),
 ];
 
 /// A report that cannot be made.
@@ -148,37 +131,21 @@ pub struct Made {
     pub html: PathBuf,
 }
 
-/// Reads the run directory at `path`, assesses it, and writes every derived file into it.
+/// Reads the run directory at `path` with [`RunDirectory::open_lean`], assesses it, and writes every derived file into it.
 ///
 /// # Errors
 /// When the directory cannot be read or written, or a figure cannot be painted.
 pub fn make(path: &Path) -> Result<Made, ReportError> {
-    make_with(path, RunDirectory::open, None)
+    make_about(path, None)
 }
 
-/// The same with [`RunDirectory::open_lean`], which needs little memory for a long run.
+/// The same, but the reports lead with the failure of this signature, if the run has it.
 ///
 /// # Errors
 /// As for [`make`].
-pub fn make_lean(path: &Path) -> Result<Made, ReportError> {
-    make_with(path, RunDirectory::open_lean, None)
-}
-
-/// Like [`make_lean`], but the reports lead with the failure of this signature, if the run has it.
-///
-/// # Errors
-/// As for [`make`].
-pub fn make_lean_about(folder: &Path, signature: &str) -> Result<Made, ReportError> {
-    make_with(folder, RunDirectory::open_lean, Some(signature))
-}
-
-fn make_with(
-    path: &Path,
-    open: fn(&Path) -> Result<RunDirectory, RunDirectoryError>,
-    signature: Option<&str>,
-) -> Result<Made, ReportError> {
+pub fn make_about(path: &Path, signature: Option<&str>) -> Result<Made, ReportError> {
     check_writable(path)?;
-    let run = open(path)?;
+    let run = RunDirectory::open_lean(path)?;
     let mut assessment = assess(&run);
     if let Some(signature) = signature {
         assessment.lead_with(signature);
@@ -187,28 +154,30 @@ fn make_with(
     Ok(Made { run, assessment, html: path.join(file::HTML) })
 }
 
-/// Writes all derived files of an assessed run into `path`. Figures of an earlier report are replaced. Nothing is
-/// written through
-/// a link, and readers see each file either complete or as it was before.
+/// Writes all derived files of an assessed run into `path`. Figures of an earlier report are replaced. The original
+/// summary is written once, and never replaced. Nothing is written through a link, and readers see each file either complete or
+/// as it was before.
 ///
 /// # Errors
 /// If a file cannot be written, a figure cannot be painted, or the folder has a summary of a newer format.
 pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result<(), ReportError> {
     let summary = path.join(file::SUMMARY);
     // Whatever cannot be read is replaced, but not the report of a newer program.
-    if let Ok(text) = untrusted::read_text(&summary, MAX_SUMMARY) {
+    if let Ok(text) = untrusted::read_text(&summary, OriginalSummary::MAX_BYTES) {
         formats::SUMMARY.check_json(&summary, &text).map_err(RunDirectoryError::from)?;
     }
     let figures = figure::all(run, assessment)?;
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
-    let gaps = released::gaps(run, &assessment.failovers);
-    folder.put(file::FAILOVER, csv::failover(run, &assessment.failovers, &gaps).as_bytes())?;
+    folder.put(file::FAILOVER, csv::failover(run, &assessment.failovers).as_bytes())?;
     folder.put(file::TABLE, narrow::csv(&narrow::of_run(run, assessment)).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors, run.scenario.operation_names()).as_bytes())?;
-    folder.put(file::SUMMARY, deprecated::summary_with(run, assessment, &gaps).as_bytes())?;
+    if let Some(original) = run.original.as_ref().filter(|_| !folder.has(file::ORIGINAL_SUMMARY)) {
+        folder.put(file::ORIGINAL_SUMMARY, original.text.as_bytes())?;
+    }
+    folder.put(file::SUMMARY, summary_json(run, assessment).as_bytes())?;
     let episodes = episodes(run, &assessment.failovers);
     if let Some(table) = csv::anomalies(&episodes, &assessment.checks) {
         folder.put(file::ANOMALIES, table.as_bytes())?;
@@ -242,6 +211,11 @@ pub fn write_files(
     let folder = Folder::open(path)?;
     write_figures(&folder, figures)?;
     files.into_iter().try_for_each(|(name, text)| folder.put(name, text.as_bytes()))
+}
+
+/// The text of `summary.json`.
+pub fn summary_json(run: &RunDirectory, assessment: &Assessment) -> String {
+    summary::to_json(&summary::Summary::of(run, assessment))
 }
 
 /// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.

@@ -2,10 +2,7 @@
 
 use std::path::Path;
 
-use evaluation_analysis::{
-    assessment::{Assessment, assess},
-    released,
-};
+use evaluation_analysis::assessment::{Assessment, assess};
 use evaluation_run::RunDirectory;
 use evaluation_synthetic::load_test::LoadTest;
 use loadgen_record::{Manifest, file as recorded, table::Storage};
@@ -60,7 +57,6 @@ fn faults_outages_and_counts_are_the_same() {
     assert!(long_run.rows().iter().eq(run.rows()));
     assert!((1490.0..1520.0).contains(&long.failovers[0].unavailable.at_least_ms()));
     assert_eq!(long.failovers, exact.failovers);
-    assert_eq!(released::gaps(&long_run, &long.failovers), released::gaps(&run, &exact.failovers));
     assert_eq!(long.judgement, exact.judgement);
     assert!(long.judgement.reasons.iter().any(|reason| reason.starts_with("outage without a fault")));
     assert_eq!((&long.series, &long.waits, &long.errors), (&exact.series, &exact.waits, &exact.errors));
@@ -88,10 +84,7 @@ fn a_limit_within_the_error_of_a_histogram_is_undecided() {
         assert_eq!(limit.shown.contains("between"), limit.undecided, "{limit:?}");
         assert_eq!(assess(&run).limits[0].holds, factor > 1.0);
         let storage = Storage::Disk(folder.path().to_owned());
-        assert_eq!(
-            Judged::with_storage(folder.path(), &run.scenario, &manifest, &storage).unwrap().limits,
-            [limit]
-        );
+        assert_eq!(Judged::of(folder.path(), &run.scenario, &manifest, &storage).unwrap().limits, [limit]);
     }
 }
 

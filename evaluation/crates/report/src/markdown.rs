@@ -38,7 +38,10 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         let _ = writeln!(out, "{gap}{}.\n", plain(&words::story(assessment)));
     }
     let _ = writeln!(out, "Tested: {}.\n", plain(&words::subject(run)));
-    for note in [words::earlier_rules(run, assessment), words::stalls(assessment)].into_iter().flatten() {
+    for note in [words::original_verdict(run), words::not_recorded(run), words::stalls(assessment)]
+        .into_iter()
+        .flatten()
+    {
         let _ = writeln!(out, "Note: {}.\n", plain(&note));
     }
 

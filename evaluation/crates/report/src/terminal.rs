@@ -31,16 +31,7 @@ pub enum Detail {
 }
 
 /// The verdict, its reasons, the main figures, and the path of the full report.
-pub fn render(assessment: &Assessment, html: &Path) -> String {
-    summary(assessment, None, html, Detail::Brief)
-}
-
-/// Like [`render`], with the evidence for faults, and a choice of detail.
-pub fn render_run(run: &RunDirectory, assessment: &Assessment, html: &Path, detail: Detail) -> String {
-    summary(assessment, Some(run), html, detail)
-}
-
-fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, detail: Detail) -> String {
+pub fn render(run: &RunDirectory, assessment: &Assessment, html: &Path, detail: Detail) -> String {
     let judgement = &assessment.judgement;
     let reason =
         if judgement.reasons.is_empty() { words::outline(assessment) } else { words::headline(assessment) };
@@ -50,7 +41,7 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
     let rows = rows::all(assessment, run, detail).into_iter();
     let mut rows: Vec<Row> =
         rows.map(|(label, entries)| (label, entries.iter().map(wrapped).collect())).collect();
-    let mut table = run.map(|run| traffic::table(run, assessment)).unwrap_or_default();
+    let mut table = traffic::table(run, assessment);
     if detail == Detail::Brief {
         // The table gets what the rows leave, but a third of the screen in any case.
         let room = HEIGHT.saturating_sub(rows.iter().map(height).sum::<usize>() + 1).max(HEIGHT / 3);
@@ -71,7 +62,7 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
             label = "";
         }
     }
-    if let Some(run) = run.filter(|_| judgement.verdict == Verdict::Fail) {
+    if judgement.verdict == Verdict::Fail {
         let scenario = html.with_file_name(loadgen_record::file::SCENARIO);
         // Not wrapped, so that it can be pasted.
         out +=

@@ -18,10 +18,14 @@ fn written(run: &RunDirectory) -> (tempfile::TempDir, Assessment) {
         let kept = Path::new(&root).join(format!("report-{name}"));
         std::fs::create_dir_all(&kept).unwrap();
         write(&kept, run, &assessment).unwrap();
-        let text = terminal::render(&assessment, Path::new("report.html"));
+        let text = brief(run, &assessment);
         std::fs::write(kept.join("terminal.txt"), text).unwrap();
     }
     (folder, assessment)
+}
+
+pub(crate) fn brief(run: &RunDirectory, assessment: &Assessment) -> String {
+    terminal::render(run, assessment, Path::new("report.html"), terminal::Detail::Brief)
 }
 
 fn read(folder: &tempfile::TempDir, name: &str) -> String {
@@ -64,6 +68,38 @@ fn every_derived_file_is_written_and_old_figures_go() {
     write(folder.path(), &run, &assessment).unwrap();
     assert!(!folder.path().join("figures/fault-9.png").exists());
     assert!(folder.path().join("figures/notes.txt").exists());
+}
+
+#[test]
+fn the_original_summary_is_kept_once_and_every_format_has_its_verdict_and_what_was_not_recorded() {
+    let (mut run, records) = SyntheticRun::leader_kill().run_and_records();
+    run.manifest.version = "0.1.2".to_owned();
+    let folder = tempfile::tempdir().unwrap();
+    evaluation_synthetic::write(folder.path(), &run, &records);
+    let first = r#"{ "format": 2, "verdict": "fail", "versions": { "evaluation": "0.1.3" } }"#;
+    // Meanwhile, yet another version has reported the run.
+    for summary in [first, &first.replace("fail", "inconclusive")] {
+        std::fs::write(folder.path().join(file::SUMMARY), summary).unwrap();
+        let Made { run, assessment, .. } = make(folder.path()).unwrap();
+        assert_eq!(read(&folder, file::ORIGINAL_SUMMARY), first);
+        let now: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
+        assert_eq!(now["verdict"], "pass");
+        assert_eq!(now["original"], serde_json::json!({ "verdict": "fail", "version": "0.1.3" }));
+        assert_eq!(now["not_recorded"][0], "crashes");
+        for text in [brief(&run, &assessment), read(&folder, file::HTML), read(&folder, file::MARKDOWN)] {
+            assert!(text.contains("the verdict of Veil 0.1.3 was fail"), "{text}");
+            assert!(text.contains("not recorded: crashes; fault evidence"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_run_of_this_version_has_no_original_summary() {
+    let (run, records) = SyntheticRun::leader_kill().run_and_records();
+    let folder = tempfile::tempdir().unwrap();
+    evaluation_synthetic::write(folder.path(), &run, &records);
+    let made = make(folder.path()).and_then(|_| make(folder.path())).unwrap();
+    assert!(made.run.original.is_none() && !folder.path().join(file::ORIGINAL_SUMMARY).exists());
 }
 
 #[test]
@@ -111,10 +147,6 @@ fn summary_json_has_the_keys_that_scripts_read() {
             &["at_least_ms", "at_most_ms", "worst_at_least_ms", "worst_at_most_ms", "times"],
         );
     }
-    assert_eq!(
-        summary["faults"][0]["unavailable_ms"], summary["faults"][0]["longest_gap_ms"],
-        "it keeps its first meaning"
-    );
     has(&summary["checks"][0], &["name", "result", "operations"]);
     has(&summary["limits"][0], &["text", "holds", "value"]);
 
@@ -263,7 +295,8 @@ fn a_counter_example_is_drawn_and_what_was_looked_at_is_told() {
 
 #[test]
 fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
-    let (folder, assessment) = written(&SyntheticRun::many_kills(100).run());
+    let run = SyntheticRun::many_kills(100).run();
+    let (folder, assessment) = written(&run);
     let kill = &assessment.kinds[0];
     let [median, worst] = [0.5, 1.0].map(|q| words::spread(&kill.unavailable, q));
     let (page, markdown) = (read(&folder, file::HTML), read(&folder, file::MARKDOWN));
@@ -280,7 +313,7 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     assert!(row.contains(&median) && row.ends_with(&format!("{worst} |")), "{row}");
     let folded = markdown.find("<details>").unwrap()..markdown.find("</details>").unwrap();
     assert_eq!(markdown[folded].matches("kill of the leader").count(), 100);
-    let terminal = terminal::render(&assessment, Path::new("report.html"));
+    let terminal = brief(&run, &assessment);
     assert!(terminal.lines().count() < 17 && terminal.contains(&median), "{terminal}");
 
     let summary: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
@@ -465,7 +498,7 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
     let mut run = SyntheticRun::leader_kill().run();
     run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add.into());
     let faults = evaluation_analysis::failover::analyse(&run);
-    let text = csv::failover(&run, &faults, &released::gaps(&run, &faults));
+    let text = csv::failover(&run, &faults);
     let (header, row) = text.trim_end().split_once('\n').unwrap();
     let cells: std::collections::BTreeMap<_, _> = header.split(',').zip(row.split(',')).collect();
     let ms = |side: &str| cells[&*format!("unavailable_add_{side}_ms")].parse::<f64>().unwrap();
@@ -475,8 +508,9 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
 
 #[test]
 fn unanswered_operations_are_not_called_lost() {
-    let (folder, assessment) = written(&broken_run());
-    let terminal = terminal::render(&assessment, Path::new("report.html"));
+    let run = broken_run();
+    let (folder, assessment) = written(&run);
+    let terminal = brief(&run, &assessment);
     assert!(terminal.contains(" failed") && !terminal.contains("lost work"), "{terminal}");
     for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN)] {
         assert!(text.contains("unanswered") && !text.contains("lost work"), "{text}");
@@ -495,9 +529,10 @@ fn a_fault_that_did_nothing_is_said_to_be_like_none_in_every_format() {
     let mut plan = SyntheticRun::leader_kill();
     plan.outages.clear();
     plan.events.retain(|event| event.term != Some(2));
-    let (folder, assessment) = written(&plan.run());
+    let run = plan.run();
+    let (folder, assessment) = written(&run);
     assert_eq!(assessment.failovers[0].is_distinguishable(), Some(false));
-    let terminal = terminal::render(&assessment, Path::new("report.html"));
+    let terminal = brief(&run, &assessment);
     for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN), terminal] {
         assert!(text.contains("within noise"), "{text}");
     }

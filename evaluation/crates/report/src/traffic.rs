@@ -1,7 +1,7 @@
 //! Flows, and the phases and bytes of HTTP requests, for every format.
 
 use evaluation_analysis::assessment::{Assessment, Tally};
-use evaluation_run::{Operation, RunDirectory};
+use evaluation_run::{Operation, RunDirectory, Unrecorded};
 use loadgen_console::table::fitted;
 use loadgen_record::{
     properties::Source,
@@ -23,12 +23,12 @@ pub(crate) struct FlowFigures {
     name: &'static str,
     /// How many were due, without those that the end of the run cut off.
     offered: u64,
-    /// How many began.
-    started: u64,
+    /// How many began; `null` if that was not recorded.
+    started: Option<u64>,
     /// How many of those came to an end, whether they succeeded or not.
     finished: u64,
-    /// How many the end of the run cut off.
-    cut_off: u64,
+    /// How many the end of the run cut off; `null` if that was not recorded.
+    cut_off: Option<u64>,
     /// How many succeeded in every step.
     ok: u64,
     /// How many ended with a step that failed or timed out.
@@ -63,7 +63,8 @@ impl FlowFigures {
             let own = || run.flows.rows().iter().filter(|flow| flow.kind == *kind && counts(flow));
             let Tally { offered, ok, shed, latencies, .. } =
                 Tally::count(own().filter(|flow| !is_cut_off(flow)), run.precision());
-            let (finished, cut_off) = (offered - shed, own().filter(is_cut_off).count() as u64);
+            let finished = offered - shed;
+            let cut_off = (!run.lacks(Unrecorded::FlowEnds)).then(|| own().filter(is_cut_off).count() as u64);
             let durations =
                 run.flow_durations.rows().iter().filter(|flow| flow.kind == *kind && counts(flow));
             let durations = Tally::count(durations, run.precision()).latencies;
@@ -73,7 +74,7 @@ impl FlowFigures {
             Self {
                 name,
                 offered,
-                started: finished + cut_off,
+                started: cut_off.map(|cut_off| finished + cut_off),
                 finished,
                 cut_off,
                 ok,
@@ -107,7 +108,7 @@ pub(crate) fn table(run: &RunDirectory, assessment: &Assessment) -> Vec<String> 
         if let Some(flow) = flows.iter().find(|flow| flow.name == name) {
             let ([ok, not_ok], [p50, p99, max, duration @ ..]) =
                 ([flow.ok, flow.failed + flow.shed].map(thousands), flow.latencies());
-            let cut_off = if flow.cut_off > 0 { thousands(flow.cut_off) } else { String::new() };
+            let cut_off = flow.cut_off.filter(|count| *count > 0).map(thousands).unwrap_or_default();
             rows.push([name.to_owned(), ok, not_ok, cut_off, p50, p99, max, duration.join(", "), limits]);
         } else if let Some(Request { label: name, tally, .. }) = Request::of(assessment, kind) {
             let users = scenario
@@ -151,7 +152,8 @@ pub(crate) fn flows(run: &RunDirectory, assessment: &Assessment) -> Table {
     let mut flows = FlowFigures::after_warmup(run);
     in_order(run, &mut flows, |flow| flow.name);
     Table::of(columns, &flows, usize::MAX, |flow| {
-        let counts = [flow.started, flow.ok, flow.failed, flow.cut_off, flow.shed].map(thousands);
+        let counts = [flow.started, Some(flow.ok), Some(flow.failed), flow.cut_off, Some(flow.shed)]
+            .map(|count| count.map_or_else(|| "not recorded".to_owned(), thousands));
         [flow.name.to_owned()]
             .into_iter()
             .chain(counts)
@@ -209,10 +211,10 @@ pub(crate) fn totals(run: &RunDirectory) -> Vec<String> {
 }
 
 /// Whether no check, rule or expectation has looked at the responses.
-pub(crate) fn is_unchecked(run: Option<&RunDirectory>, assessment: &Assessment) -> bool {
+pub(crate) fn is_unchecked(run: &RunDirectory, assessment: &Assessment) -> bool {
     assessment.checks.is_empty()
         && assessment.properties.iter().all(|one| one.source == Source::Log)
-        && !run.is_some_and(has_expectations)
+        && !has_expectations(run)
 }
 
 /// Whether a request says what its response must be like.

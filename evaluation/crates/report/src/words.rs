@@ -11,7 +11,7 @@ use evaluation_analysis::{
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::RunDirectory;
+use evaluation_run::{OriginalSummary, RunDirectory};
 use loadgen_judge::excuses;
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::{
@@ -87,9 +87,16 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
         .then(|| format!("the machine stalled for {length} in total ({share} of the run){excluded}"))
 }
 
-/// By which rules a run of an earlier release is judged, and what they do not check; `None` for other runs.
-pub fn earlier_rules(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
-    evaluation_analysis::released::note(run, &assessment.failovers, &assessment.checks)
+/// The verdict that another version of the program gave the run.
+pub(crate) fn original_verdict(run: &RunDirectory) -> Option<String> {
+    let OriginalSummary { verdict, version, .. } = run.original.as_ref()?;
+    Some(format!("the verdict of Veil {version} was {verdict}; see {}", OriginalSummary::FILE))
+}
+
+/// What runs record today, and this one did not.
+pub(crate) fn not_recorded(run: &RunDirectory) -> Option<String> {
+    let each = Vec::from_iter(run.not_recorded.iter().map(|what| what.words()));
+    (!each.is_empty()).then(|| format!("not recorded: {}", each.join("; ")))
 }
 
 /// What an excuse has kept from failing a run. The doubts are among its reasons instead.
@@ -379,9 +386,9 @@ mod tests {
     fn a_fault_without_a_baseline_is_not_called_within_noise() {
         let mut plan = SyntheticRun::leader_kill();
         plan.outages.clear();
-        let mut assessment = assess(&plan.run());
-        let summary =
-            |assessment: &Assessment| crate::terminal::render(assessment, std::path::Path::new("x"));
+        let run = plan.run();
+        let mut assessment = assess(&run);
+        let summary = |assessment: &Assessment| crate::tests::brief(&run, assessment);
         assert!(summary(&assessment).contains("within noise"));
         assessment.failovers[0].unavailable.noise = None;
         assert!(!summary(&assessment).contains("within noise"));
@@ -445,7 +452,7 @@ mod tests {
         run.readback.as_mut().unwrap().nodes[0].images.clear();
         let assessment = assess(&run);
         let reason = &assessment.judgement.reasons[0];
-        let terminal = crate::terminal::render(&assessment, std::path::Path::new("report.html"));
+        let terminal = crate::tests::brief(&run, &assessment);
         assert!(reason.contains("check no_lost_ack"), "{reason}");
         assert!(
             terminal.lines().next().unwrap().contains(" violations of no_lost_ack: n1 does not hold image"),

@@ -9,7 +9,6 @@ use loadgen_record::{
     EventKind, MAX_NODES,
     exits::{self, Exited, Status},
     interruption::Cause,
-    legacy,
     problems::Symptom,
 };
 use loadgen_scenario::{fault::FaultKind, secrets::Secrets};
@@ -43,13 +42,23 @@ pub struct Exit {
     pub lines: Vec<LogLine>,
 }
 
-/// Those of the members that crashed or did not start again.
-pub(crate) fn read(folder: &Path, run: &RunDirectory) -> BTreeMap<u64, Exit> {
+/// The exits that were recorded beside a log.
+pub(crate) fn recorded(folder: &Path, log: &Path) -> Vec<Exited> {
+    let lines = lines_of(folder, &log.with_file_name(exits::FILE)).take(MAX_LINES);
+    lines.filter_map(|(_, line)| serde_json::from_str(&line).ok()).collect()
+}
+
+/// Those of the members that crashed or did not start again. `exits_of` gets the path of a log, and its last lines.
+pub(crate) fn read(
+    folder: &Path,
+    run: &RunDirectory,
+    exits_of: impl Fn(&Path, &[LogLine]) -> Vec<Exited>,
+) -> BTreeMap<u64, Exit> {
     let crashed = run.problems.iter().filter(|one| one.symptom == Symptom::Crashed);
     let crashed = BTreeSet::from_iter(crashed.filter_map(|one| one.node));
     let mut noticed = BTreeMap::from_iter(crashed.iter().map(|id| (*id, None)));
     for cause in [Cause::Crash, Cause::NotStarted] {
-        let found = run.interruptions().into_iter().filter(|one| one.cause == cause);
+        let found = run.manifest.interruptions.iter().filter(|one| one.cause == cause);
         noticed.extend(found.filter_map(|one| Some((one.member?, one.at_s))));
     }
     let exits = noticed.into_iter().take(MAX_NODES).filter_map(|(id, noticed_s)| {
@@ -59,16 +68,10 @@ pub(crate) fn read(folder: &Path, run: &RunDirectory) -> BTreeMap<u64, Exit> {
             .filter(|path| is_plain(path))?;
         let log = Path::new(&log);
         let lines = last_lines(folder, log, run, id, noticed_s.unwrap_or(f64::INFINITY))?;
-        let exits = if legacy::is_up_to_0_1_5(&run.manifest) {
-            Vec::from_iter(lines.iter().filter_map(|line| legacy::exit(&line.text)))
-        } else {
-            let recorded = lines_of(folder, &log.with_file_name(exits::FILE)).take(MAX_LINES);
-            recorded.filter_map(|(_, line)| serde_json::from_str(&line).ok()).collect()
-        };
         // The log of a container has no exit status. An error from long before the exit does not explain it.
         let is_recent = noticed_s.zip(lines.last()).is_none_or(|(at_s, last)| at_s - last.at_s <= SHUTDOWN_S);
         let has_exited = is_recent && (crashed.contains(&id) || run.manifest.containers.is_some());
-        Some((id, explain(&lines, &exits, has_exited)?))
+        Some((id, explain(&lines, &exits_of(log, &lines), has_exited)?))
     });
     exits.collect()
 }
@@ -122,9 +125,7 @@ fn explain(lines: &[LogLine], exits: &[Exited], has_exited: bool) -> Option<Exit
             .filter(|(_, one)| one.severity >= least)
             .map(|(at, one)| (from + at, one))
     };
-    let is_deliberate = status.map_or(has_exited, |status| {
-        matches!(status, Status::Code(_) | Status::Logged { has_code: true, .. })
-    });
+    let is_deliberate = status.map_or(has_exited, |status| matches!(status, Status::Code(_)));
     let least = if is_deliberate { Severity::Trouble } else { Severity::Fatal };
     let last_words = || {
         within(AT_ONCE_S, Severity::Routine).filter(|(at, one)| {
@@ -159,7 +160,7 @@ mod tests {
         ] {
             let lines =
                 Vec::from_iter(log.iter().map(|&(at_s, text)| LogLine { at_s, node: 1, text: text.into() }));
-            let exits = Vec::from_iter(log.iter().filter_map(|(_, text)| legacy::exit(text)));
+            let exits = crate::migrate::exits_in(&lines);
             assert_eq!(explain(&lines, &exits, false).map(|exit| exit.cause.gist).as_deref(), cause);
         }
     }

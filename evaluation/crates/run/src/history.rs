@@ -11,7 +11,6 @@ use loadgen_record::{
 use loadgen_scenario::{OperationKind, OutcomeKind, client::OperationNames};
 
 use crate::{
-    RunDirectory,
     errors::{ErrorCount, ErrorSeries, Errors},
     exchange::{self, Exchanges},
     hash::HashMap,
@@ -232,9 +231,7 @@ impl Join {
 /// complete.
 pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
     let Some(recorded) = &manifest.history else {
-        // The first release did not ask for a count.
-        let is_needed = Release::of(manifest) != Some(Release::First);
-        return is_needed.then(|| "the release that made the run did not count its records".to_owned());
+        return Some("the run did not count its records".to_owned());
     };
     if let Some(missing) = recorded.missing(manifest.generators) {
         return Some(missing);
@@ -248,31 +245,6 @@ pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
         Some("the records in the history differ from those that were written".to_owned())
     } else {
         None
-    }
-}
-
-/// A release whose runs are judged by its own rules.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Release {
-    /// Commit fcad41b.
-    First,
-    /// Commit facbc0a.
-    Second,
-}
-
-impl Release {
-    /// Both call themselves 0.1.0. Only the second one counts records, and notes when the load began.
-    pub(crate) fn of(manifest: &Manifest) -> Option<Self> {
-        let is_first = manifest.history.is_none() && manifest.load_began.is_none();
-        (manifest.version == "0.1.0").then_some(if is_first { Self::First } else { Self::Second })
-    }
-}
-
-impl RunDirectory {
-    /// The release that made the run, if it had other rules than this program.
-    pub fn release(&self) -> Option<Release> {
-        // Neither of them measured the machine.
-        Release::of(&self.manifest).filter(|_| self.machine.is_empty())
     }
 }
 

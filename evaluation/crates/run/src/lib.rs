@@ -3,7 +3,6 @@
 mod answer;
 mod behind;
 mod call;
-mod deprecated;
 mod errors;
 pub mod escape;
 mod exchange;
@@ -21,6 +20,8 @@ mod listings;
 mod log;
 mod long;
 pub mod message;
+mod migrate;
+mod original;
 pub mod parallel;
 mod phases;
 mod quotes;
@@ -46,8 +47,7 @@ use loadgen_record::{
     evidence::Evidence,
     excused::Excused,
     file,
-    interruption::Interruption,
-    legacy,
+    interruption::{Cause, Interruption},
     limit::{Recordings, Stalls},
     problems::NodeProblem,
     properties::Properties,
@@ -68,11 +68,12 @@ pub use call::Call;
 pub use errors::{ErrorCount, ErrorSeries};
 pub use exchange::{Exchange, Exchanges};
 
-pub use history::Release;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
 pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
+pub use migrate::Unrecorded;
+pub use original::OriginalSummary;
 pub use phases::Phases;
 pub use quotes::logs_around;
 pub use quotes::{LogLine, is_around};
@@ -156,8 +157,6 @@ pub struct RunDirectory {
     pub kept: Vec<String>,
     /// The open files and disk use of the nodes.
     pub resources: Vec<ResourceSample>,
-    /// Whether a release with earlier rules recorded the run, which keeps the verdict of those.
-    pub has_earlier_rules: bool,
     /// The nodes that crashed, or were not back after the last heal.
     pub problems: Vec<NodeProblem>,
     /// The start and the trials, if faults have waited for the steady state.
@@ -168,8 +167,6 @@ pub struct RunDirectory {
     pub excused: Vec<Excused>,
     /// Why members exited, as far as their logs say.
     pub exits: BTreeMap<u64, exits::Exit>,
-    /// What `run.json` has of [`Self::interruptions`].
-    pub recorded_interruptions: Vec<Interruption>,
     /// The HTTP responses by operation and status.
     pub statuses: Vec<StatusCount>,
     /// The phases and bytes of HTTP requests.
@@ -186,13 +183,17 @@ pub struct RunDirectory {
     pub transitions: Vec<Transition>,
     /// How many seals each node completed.
     pub tasks: Vec<TaskCount>,
+    /// What the run would record today, but did not.
+    pub not_recorded: Vec<Unrecorded>,
+    /// The summary that another version of the program wrote about the run.
+    pub original: Option<OriginalSummary>,
 }
 
 impl RunDirectory {
     /// Reads the run directory at `path`.
     ///
     /// `nodes.csv`, `machine.csv`, `stages.csv` and `readback.bin` may be missing: the figures and checks that need them
-    /// say so. A run that was killed is read as far as it got.
+    /// say so. A run that was killed is read as far as it got. One of an earlier release is migrated, in memory.
     ///
     /// # Errors
     /// When `path` is no run directory, or one of its files is damaged.
@@ -206,11 +207,9 @@ impl RunDirectory {
     /// # Errors
     /// As for [`Self::open`].
     pub fn open_lean(path: &Path) -> Result<Self, RunDirectoryError> {
-        Self::open_keeping(path, |scenario, manifest| {
-            match scenario.checks_history() || Release::of(manifest).is_some() {
-                true => Keep::Everything,
-                false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
-            }
+        Self::open_keeping(path, |scenario, manifest| match scenario.checks_history() {
+            true => Keep::Everything,
+            false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
         })
     }
 
@@ -254,7 +253,9 @@ impl RunDirectory {
         let keep = keep(&scenario, &manifest);
         let mut run = Self::read_records(path, scenario, &keep)?;
         run.scenario_text = scenario_text;
-        run.exits = exits::read(path, &run);
+        run.exits = exits::read(path, &run, |log, _| exits::recorded(path, log));
+        run.original = OriginalSummary::read(path, &run.manifest);
+        migrate::migrate(path, &mut run);
         Ok(run)
     }
 
@@ -283,19 +284,9 @@ impl RunDirectory {
             )
         };
         if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path, names))?;
-        let has_earlier_rules = Manifest::has_earlier_rules(path);
-        history.exchanges.standard.has_earlier_rules = has_earlier_rules;
-        let recorded_interruptions = Interruption::read(path)?;
-        let mut problems = NodeProblem::read(path)?;
-        // Today, a crash is also an interruption.
-        if recorded_interruptions.is_empty() {
-            problems.iter_mut().for_each(legacy::upgrade);
-        }
         let storage = if let Keep::Operations(storage) = keep { storage } else { &Storage::Memory };
         let mut evidence = Evidence::read(path)?;
-        if !legacy::has_only_node_numbers(&manifest) {
-            evidence.labels = scenario.cluster.node_labels();
-        }
+        evidence.labels = scenario.cluster.node_labels();
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -304,7 +295,6 @@ impl RunDirectory {
             history_flaw,
             stages,
             machine,
-            has_earlier_rules,
             evidence,
             kept: kept(path),
             resources: resources::read(path)?,
@@ -316,11 +306,10 @@ impl RunDirectory {
             calls: RecordedCalls::read(path)?,
             transitions: transitions::read(path)?,
             tasks: tasks::read(path)?,
-            problems,
+            problems: NodeProblem::read(path)?,
             trials: TrialRecord::read(path)?,
             unsteady: Unsteady::read(path)?,
             excused: Excused::read(path)?,
-            recorded_interruptions,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
     }
@@ -351,13 +340,11 @@ impl RunDirectory {
             evidence: Evidence::default(),
             kept: Vec::new(),
             resources: Vec::new(),
-            has_earlier_rules: false,
             problems: Vec::new(),
             trials: Vec::new(),
             unsteady: Vec::new(),
             excused: Vec::new(),
             exits: BTreeMap::new(),
-            recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
             traffic: Traffic::default(),
             flows: Table::new(&Storage::Memory).into(),
@@ -366,6 +353,8 @@ impl RunDirectory {
             calls: RecordedCalls::default(),
             transitions: Vec::new(),
             tasks: Vec::new(),
+            not_recorded: Vec::new(),
+            original: None,
         }
     }
 
@@ -414,12 +403,9 @@ impl RunDirectory {
         }
     }
 
-    /// Why the run ended early, or did not happen as planned, the likely cause first.
-    pub fn interruptions(&self) -> Vec<Interruption> {
-        match self.manifest.interrupted {
-            Some(_) if !self.recorded_interruptions.is_empty() => self.recorded_interruptions.clone(),
-            _ => legacy::interruptions(&self.manifest),
-        }
+    /// Whether the run did not record this, so that having none of it says nothing.
+    pub fn lacks(&self, what: Unrecorded) -> bool {
+        self.not_recorded.contains(&what)
     }
 
     /// The name of a member's Compose service, or else `n1`.
@@ -434,24 +420,19 @@ impl RunDirectory {
 
     /// What stored fields call it: `n1`, or the name of a service that is no node.
     pub fn member_name(&self, id: u64) -> String {
-        let mut own = self.recorded_interruptions.iter().filter(|one| one.member == Some(id));
+        let mut own = self.manifest.interruptions.iter().filter(|one| one.member == Some(id));
         own.find_map(|one| one.service.clone()).unwrap_or_else(|| self.evidence.name(id))
-    }
-
-    /// Whether 0.1.5 or an earlier release recorded it. It keeps the `elect_ms` and the `goodput` that its users have stored.
-    pub fn has_first_definitions(&self) -> bool {
-        legacy::is_up_to_0_1_5(&self.manifest)
     }
 
     /// What it has recorded, without the operations.
     pub fn recordings(&self) -> Recordings<'_> {
         let Self { scenario, manifest, machine, nodes, events, .. } = self;
-        Recordings { scenario, manifest, machine, nodes, events, operations: &[], end_s: self.end_s() }
+        Recordings { scenario, manifest, machine, nodes, events, end_s: self.end_s() }
     }
 
     /// The times in which the machine itself stalled.
     pub fn stalls(&self) -> Stalls {
-        let find = || Stalls::by_rules(self.recordings(), self.rows(), self.has_earlier_rules);
+        let find = || Stalls::of(self.recordings(), self.rows());
         self.history.spilled.as_ref().map_or_else(find, |spilled| spilled.stalls.get_or_init(find).clone())
     }
 
@@ -507,7 +488,15 @@ fn kept(run: &Path) -> Vec<String> {
 
 fn read_manifest(run: &Path) -> Result<Manifest, RecordError> {
     let finished = run.join(file::MANIFEST);
-    Manifest::read(&if is_there(&finished) { finished } else { run.join(file::UNFINISHED) })
+    if is_there(&finished) {
+        return Manifest::read(&finished);
+    }
+    // A run that was killed could not record why.
+    let mut manifest = Manifest::read(&run.join(file::UNFINISHED))?;
+    manifest
+        .interruptions
+        .extend(manifest.interrupted.iter().map(|why| Interruption::new(Cause::Unknown, why)));
+    Ok(manifest)
 }
 
 fn if_present<T>(

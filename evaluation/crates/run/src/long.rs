@@ -103,12 +103,6 @@ impl RunDirectory {
         parts.into_iter().flatten()
     }
 
-    /// The other operations of the load.
-    pub fn rows_in_warmup(&self) -> impl Iterator<Item = Operation> {
-        let rows = self.rows();
-        self.phases().warmups().into_iter().flat_map(move |(from_s, to_s)| rows.due_between(from_s, to_s))
-    }
-
     /// A copy in which each operation is changed, but is due at the same time.
     pub fn with_operations(&self, change: impl Fn(Operation) -> Operation) -> Self {
         let mut run = self.clone();

@@ -81,11 +81,6 @@ impl Phases {
         self.during(at_s).is_some_and(|s| s.warmup)
     }
 
-    /// The scheduled rate at `at_s`; `None` in the warm-up and outside of the load.
-    pub fn measured_rate(&self, at_s: f64) -> Option<f64> {
-        self.during(at_s).filter(|s| !s.warmup).map(|s| s.rate_at(at_s))
-    }
-
     /// The warm-ups, with neighbours merged, s.
     pub fn warmups(&self) -> Vec<(f64, f64)> {
         let mut joined: Vec<(f64, f64)> = Vec::new();
@@ -153,7 +148,6 @@ mod tests {
         assert!(phases.is_warmup(4.999));
         assert!(!phases.is_warmup(5.0));
         assert!(!phases.is_warmup(10.5), "what comes after the end is not warm-up");
-        assert_eq!([4.0, 5.0, 10.0].map(|at_s| phases.measured_rate(at_s)), [None, Some(30.0), None]);
         assert_eq!(phases.rate_corners(10.0)[4..], [(5.0, 30.0), (10.0, 30.0)]);
         // A run that was ended early.
         assert_eq!(phases.rate_corners(4.0), [(0.0, 10.0), (2.0, 10.0), (2.0, 20.0), (4.0, 20.0)]);

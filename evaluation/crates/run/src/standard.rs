@@ -123,8 +123,6 @@ pub struct StandardHistory {
     pub unread: Option<BTreeMap<String, String>>,
     /// Whether any final read succeeded.
     pub has_final_answer: bool,
-    /// Whether the run is judged by the rules of an earlier release.
-    pub has_earlier_rules: bool,
     /// Why events are missing.
     pub flaw: Option<String>,
     /// What the check has found, so that a report need not repeat it.

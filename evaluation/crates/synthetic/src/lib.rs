@@ -10,7 +10,9 @@ use std::{borrow::Borrow, collections::BTreeMap, path::Path, time::Duration};
 
 use loadgen_record::{
     Counted, Event, EventKind, HistoryCount, HistoryRecord, HistoryWriter, ImageState, Machine, Manifest,
-    NodeManifest, NodeReadback, file, write_events, write_node_samples, write_stage_samples,
+    NodeManifest, NodeReadback, file,
+    interruption::{Cause, Interruption},
+    write_events, write_node_samples, write_stage_samples,
 };
 use loadgen_scenario::{
     Arrival, Cluster, Driver, Fault, Images, Load, NodeLimits, OperationKind, Origin, Pass, Scenario, Stage,
@@ -176,10 +178,19 @@ pub fn manifest() -> Manifest {
         stood_still_s: None,
         clock_error_s: None,
         cluster_bytes: None,
+        rules: Some(Manifest::RULES),
+        interruptions: Vec::new(),
         history: None,
         load_began: Some("2026-11-21T01:55:40.250Z".into()),
         generators: 1,
     }
+}
+
+/// Marks a run as stopped by the user.
+pub fn stop(run: &mut RunDirectory) {
+    let stopped = Interruption::new(Cause::Stopped, "stopped by the user");
+    run.manifest.interrupted = Some(stopped.detail.clone());
+    run.manifest.interruptions = vec![stopped];
 }
 
 pub fn leader(at_s: f64, node: u64, term: u64) -> Event {

@@ -1,10 +1,10 @@
-//! Verdicts, figures and schedules stay as a release gave them. Only the executable and the released API are used here.
+//! The archived runs of releases open whole, their findings replay, and their seeds draw the same schedules.
 //!
 //! `.ci/make_runs.py` makes the archives:
 //!
 //! | path | content |
 //! | --- | --- |
-//! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt*` have a `least.toml`, `fail-hunt-learned` has learned `rules.toml`, and `pass-capacity` is a whole search |
+//! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json`. `fail-hunt*` have a `least.toml`, `fail-hunt-learned` has learned `rules.toml`, and `pass-capacity` is a whole search |
 //! | `chaos-*` | `given.toml`, and `drawn/SEED.toml` |
 //! | `hunt-*` | `drawn/N.toml`, the runs of a hunt of 0.1.3. A seed need not draw them again |
 //! | `search-*` | `printed.json`, what a hunt or a replay has printed about itself |
@@ -17,15 +17,15 @@ use std::{
     process::{Command, Output},
 };
 
-use evaluation_analysis::assessment::assess;
-use evaluation_report::summary_json;
-use evaluation_run::RunDirectory;
 use loadgen_scenario::Scenario;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tempfile::TempDir;
 use test_support::released::{copy, entries, name};
 
-use super::has_python;
+use super::{
+    has_python,
+    runs::{assert_is_reported, assert_opens_whole, read},
+};
 
 const ARCHIVE: &str = "1bb21084.tar.gz";
 /// It has the cases that 0.1.4 has added, and a few others.
@@ -35,34 +35,26 @@ const WITH_CALLS: &str = "ac55e338.tar.gz";
 /// The same for 0.1.6, with learned rules.
 const WITH_LEARNED_RULES: &str = "4e641b35.tar.gz";
 const LONG_RUN: &str = "1bb21084-long.tar.xz";
-/// Each value that a corrected definition has changed, with today's. None is a verdict.
-const CORRECTED: &str = include_str!("corrected.txt");
-const DERIVED: [&str; 6] =
-    ["summary.json", "failover.csv", "timeseries.csv", "waits.csv", "errors.csv", "anomalies.csv"];
+const ARCHIVES: [&str; 4] = [ARCHIVE, WITH_RULES, WITH_CALLS, WITH_LEARNED_RULES];
 
-/// An unpacked archive, and how today's results differ from it.
+/// An unpacked archive.
 struct Recorded {
-    archive: &'static str,
     folder: TempDir,
-    compared: usize,
-    differences: Vec<String>,
 }
 
 impl Recorded {
-    fn unpack(archive: &'static str) -> Self {
+    fn unpack(archive: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/released").join(archive);
         assert!(Command::new("tar").arg("-xmf").arg(path).current_dir(&folder).status().unwrap().success());
-        Self { archive, folder, compared: 0, differences: Vec::new() }
+        Self { folder }
     }
 
-    /// Each archive without what the library's types cannot hold: more than 20 named requests, and the table `hunt`.
-    fn for_library() -> [Self; 2] {
-        let newer = Self::unpack(WITH_RULES);
-        fs::remove_dir_all(newer.at("pass-many-names")).unwrap();
-        let least = newer.at("fail-hunt/least.toml");
-        fs::write(&least, fs::read_to_string(&least).unwrap().split_once("[hunt.").unwrap().0).unwrap();
-        [Self::unpack(ARCHIVE), newer]
+    /// All files of this name. There must be one.
+    fn all(&self, file: &str) -> Vec<PathBuf> {
+        let found = find(self.folder.path(), file);
+        assert!(!found.is_empty(), "{file}");
+        found
     }
 
     fn at(&self, path: &str) -> PathBuf {
@@ -76,24 +68,6 @@ impl Recorded {
         let arguments = fs::read_to_string(self.at(case).join("arguments")).unwrap();
         let output = evaluation(folder.path(), arguments.lines().chain(["--json"]));
         (folder, output)
-    }
-
-    /// Compares a recorded file with what is made today.
-    fn compare(&mut self, file: &Path, now: &Value) {
-        let release = self.archive.trim_end_matches(".tar.gz");
-        let place = format!("{release}/{} ", file.strip_prefix(&self.folder).unwrap().display());
-        self.differences.extend(differences(&place, &corrected(file), now));
-        // A key that a scenario gains changes its run.
-        if file.extension().is_some_and(|it| it == "toml") {
-            self.differences.extend(differences(&format!("{place}(reversed) "), now, &read(file)));
-        }
-        self.compared += 1;
-    }
-
-    fn assert_same(mut self) {
-        assert!(self.compared > 0);
-        self.differences.retain(|difference| !CORRECTED.lines().any(|line| line == difference));
-        assert!(self.differences.is_empty(), "{}", self.differences.join("\n"));
     }
 }
 
@@ -109,44 +83,6 @@ fn find(path: &Path, file: &str) -> Vec<PathBuf> {
     }
 }
 
-/// A file as JSON; `null` if it is missing. A table has the place and the cells of each column.
-fn read(file: &Path) -> Value {
-    let Ok(text) = fs::read_to_string(file) else { return Value::Null };
-    match file.extension().unwrap().to_str().unwrap() {
-        "json" => text.parse().unwrap(),
-        "toml" => scenario(&text),
-        _ => {
-            let mut table = csv::Reader::from_reader(text.as_bytes());
-            let rows: Vec<_> = table.records().map(Result::unwrap).collect();
-            let column =
-                |at: usize| json!({ "place": at, "cells": Vec::from_iter(rows.iter().map(|row| &row[at])) });
-            table.headers().unwrap().iter().enumerate().map(|(at, name)| (name, column(at))).collect()
-        }
-    }
-}
-
-/// A recorded file without the release's error: `failover.csv` had named requests in the columns of other operations.
-/// Two summaries also have today's wording.
-fn corrected(file: &Path) -> Value {
-    let mut recorded = read(file);
-    if file.ends_with("inconclusive-not-exercised/summary.json") {
-        recorded = fs::read_to_string(file).unwrap().replace("not exercised: ", "").parse().unwrap();
-    }
-    // It sheds nearly all requests from the start.
-    if file.ends_with("pass-long/summary.json") {
-        recorded["sentence"] = json!("n1 paused, overloaded or down before the fault (1.0 s of downtime)");
-    }
-    if name(file) == "failover.csv" && read(&file.with_file_name("run.json"))["version"] == "0.1.3" {
-        let sent = &read(&file.with_file_name("summary.json"))["operations"];
-        for other in
-            ["register", "seal", "discover", "view", "grant"].iter().filter(|name| sent[name].is_null())
-        {
-            recorded[format!("unavailable_{other}_ms")]["cells"].as_array_mut().unwrap().fill(json!(""));
-        }
-    }
-    recorded
-}
-
 /// A scenario without its folder, which depends on where it was read.
 fn scenario(text: &str) -> Value {
     let mut scenario: Value = toml::from_str(text).unwrap();
@@ -156,53 +92,18 @@ fn scenario(text: &str) -> Value {
     scenario
 }
 
-/// Every difference other than an added field, or the version of the program that evaluates.
-fn differences(place: &str, then: &Value, now: &Value) -> Vec<String> {
-    match (then, now) {
-        (Value::Object(then), Value::Object(now)) => then
-            .iter()
-            .flat_map(|(field, then)| match now.get(field) {
-                Some(now) => differences(&format!("{place}.{field}"), then, now),
-                None => vec![format!("{place}.{field} is gone")],
-            })
-            .collect(),
-        (Value::Array(then), Value::Array(now)) if then.len() == now.len() => (0..then.len())
-            .flat_map(|at| differences(&format!("{place}[{at}]"), &then[at], &now[at]))
-            .collect(),
-        _ if then == now || place.ends_with(".versions.evaluation") => Vec::new(),
-        _ => vec![format!("{place} was {then}, and is {now}")],
-    }
-}
-
-/// The names of the fields, without their values. The first element stands for a list.
-fn fields(value: &Value) -> Value {
-    match value {
-        Value::Object(all) => all.iter().map(|(name, value)| (name, fields(value))).collect(),
-        Value::Array(all) if !all.is_empty() => fields(&all[0]),
-        _ => json!({}),
-    }
+/// A key that a scenario gains or loses changes its run.
+fn assert_same(recorded: &Path, now: &Scenario) {
+    assert_eq!(scenario(&now.to_toml()), scenario(&fs::read_to_string(recorded).unwrap()), "{recorded:?}");
 }
 
 #[test]
-fn only_added_fields_are_tolerated() {
-    let then = json!({ "a": [{ "b": 1 }], "c": null });
-    for (now, count) in [
-        (json!({ "a": [{ "b": 1, "new": 2 }], "c": null }), 0),
-        (json!({ "a": [{ "b": 2 }], "c": 0 }), 2),
-        (json!({ "a": [{ "b": 1 }, { "b": 1 }] }), 2),
-    ] {
-        assert_eq!(differences("", &then, &now).len(), count, "{now}");
-    }
-}
-
-#[test]
-fn the_library_gives_the_recorded_summaries() {
-    for mut recorded in Recorded::for_library() {
-        for summary in find(recorded.folder.path(), "summary.json") {
-            let run = RunDirectory::open(summary.parent().unwrap()).unwrap();
-            recorded.compare(&summary, &summary_json(&run, &assess(&run)).parse().unwrap());
+fn every_archived_run_opens_whole_and_no_failure_becomes_a_pass() {
+    for recorded in ARCHIVES.map(Recorded::unpack) {
+        for summary in recorded.all("summary.json") {
+            let now = assert_opens_whole(summary.parent().unwrap());
+            assert!(now["verdict"] != "pass" || now["original"]["verdict"] != "fail", "{summary:?}");
         }
-        recorded.assert_same();
     }
 }
 
@@ -215,76 +116,62 @@ fn headlines_name_the_member_that_failed_and_signatures_the_cause() {
         ("fail-crash-before-fault", "n1 crashed at ", "crash/no_crash/exit code 7"),
         ("fail-no-restart", "n1 did not start again at ", "crash/no_crash/the data folder is locked"),
     ] {
-        let run = RunDirectory::open(&recorded.at(case)).unwrap();
-        let summary: Value = summary_json(&run, &assess(&run)).parse().unwrap();
+        let summary = assert_opens_whole(&recorded.at(case));
         let first = &summary["findings"][0];
         assert!(first["headline"].as_str().unwrap().starts_with(headline), "{first}");
         assert_eq!(first["signature"], signature);
     }
 }
 
-fn assert_reports_as_recorded(archive: &'static str, cases: &[&str]) {
-    let mut recorded = Recorded::unpack(archive);
-    for summary in Vec::from_iter(cases.iter().flat_map(|case| find(&recorded.at(case), "summary.json"))) {
-        let (then, now) = (summary.parent().unwrap(), tempfile::tempdir().unwrap());
-        copy(then, now.path(), |name| !DERIVED.contains(&name));
-        let output = evaluation(now.path(), ["report", "."]);
-        let code = match read(&summary)["verdict"].as_str().unwrap() {
-            "pass" => 0,
-            "fail" => 1,
-            _ => 3,
-        };
-        assert_eq!(output.status.code(), Some(code), "{}: {output:?}", name(then));
-        for file in DERIVED {
-            recorded.compare(&then.join(file), &read(&now.path().join(file)));
+#[test]
+fn a_run_of_each_verdict_is_reported() {
+    for (archive, cases) in [
+        (ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"][..]),
+        (WITH_RULES, &["pass-flows"]),
+        (WITH_CALLS, &["fail-hunt-calls"]),
+        (WITH_LEARNED_RULES, &["fail-hunt-learned"]),
+    ] {
+        let recorded = Recorded::unpack(archive);
+        cases.iter().for_each(|case| drop(assert_is_reported(&recorded.at(case))));
+    }
+}
+
+#[test]
+#[ignore = "slow: draws the figures of eighty runs, and reads two million requests"]
+fn every_archived_run_is_reported() {
+    for archive in ARCHIVES.into_iter().chain([LONG_RUN]) {
+        let recorded = Recorded::unpack(archive);
+        for summary in recorded.all("summary.json") {
+            assert_is_reported(summary.parent().unwrap());
         }
     }
-    recorded.assert_same();
 }
 
 #[test]
-fn a_report_of_each_verdict_has_the_recorded_tables() {
-    assert_reports_as_recorded(ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"]);
-    assert_reports_as_recorded(WITH_RULES, &["pass-flows"]);
-    assert_reports_as_recorded(WITH_CALLS, &["fail-hunt-calls"]);
-    assert_reports_as_recorded(WITH_LEARNED_RULES, &["fail-hunt-learned"]);
-}
-
-#[test]
-#[ignore = "slow: draws the figures of eighty runs"]
-fn every_report_has_the_recorded_tables() {
-    for archive in [ARCHIVE, WITH_RULES, WITH_CALLS, WITH_LEARNED_RULES] {
-        assert_reports_as_recorded(archive, &[""]);
-    }
-}
-
-#[test]
-#[ignore = "slow: two million requests"]
-fn the_report_of_a_long_run_has_the_recorded_tables() {
-    assert_reports_as_recorded(LONG_RUN, &[""]);
+fn flows_that_were_cut_off_are_not_counted_as_none_if_they_were_not_recorded() {
+    let now = assert_opens_whole(&Recorded::unpack(WITH_RULES).at("pass-flows"));
+    assert!(now["not_recorded"].as_array().unwrap().contains(&"flow_ends".into()), "{now}");
+    assert_eq!(now["flows"][0].get("cut_off"), Some(&Value::Null));
 }
 
 #[test]
 fn recorded_scenarios_are_written_as_they_were_read() {
-    for mut recorded in Recorded::for_library() {
-        for file in ["scenario.toml", "least.toml"].map(|file| find(recorded.folder.path(), file)).concat() {
-            recorded.compare(&file, &scenario(&Scenario::load(&file).unwrap().to_toml()));
+    for recorded in [ARCHIVE, WITH_RULES].map(Recorded::unpack) {
+        for file in ["scenario.toml", "least.toml"].map(|file| recorded.all(file)).concat() {
+            assert_same(&file, &Scenario::load(&file).unwrap());
         }
-        recorded.assert_same();
     }
 }
 
 #[test]
 fn seeds_draw_the_recorded_schedules() {
-    for mut recorded in Recorded::for_library() {
-        for given in find(recorded.folder.path(), "given.toml") {
+    for recorded in [ARCHIVE, WITH_RULES].map(Recorded::unpack) {
+        for given in recorded.all("given.toml") {
             for drawn in entries(&given.with_file_name("drawn")) {
-                let seed = read(&drawn)["seed"].as_u64().unwrap();
-                let now = Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap();
-                recorded.compare(&drawn, &scenario(&now.to_toml()));
+                let seed = scenario(&fs::read_to_string(&drawn).unwrap())["seed"].as_u64().unwrap();
+                assert_same(&drawn, &Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap());
             }
         }
-        recorded.assert_same();
     }
 }
 
@@ -338,7 +225,7 @@ fn recorded_learned_rules_and_their_finding_still_run() {
 
 #[test]
 #[ignore = "slow: a hunt and a replay"]
-fn an_accepted_finding_stays_accepted_and_searches_print_the_recorded_fields() {
+fn an_accepted_finding_stays_accepted() {
     if !has_python() {
         return;
     }
@@ -346,9 +233,6 @@ fn an_accepted_finding_stays_accepted_and_searches_print_the_recorded_fields() {
     for (case, fails) in [("search-accept", false), ("search-replay", true)] {
         let (_folder, output) = recorded.repeat(case);
         assert_eq!(output.status.code() == Some(1), fails, "{output:?}");
-        let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-        let then = read(&recorded.at(case).join("printed.json"));
-        assert_eq!(differences(case, &fields(&then), &fields(&now)), [""; 0]);
     }
 }
 
@@ -363,32 +247,5 @@ fn recorded_flows_checks_and_commands_find_the_same_again() {
         let now = crate::printed::summary(&recorded.repeat(case).1);
         let then = read(&recorded.at(case).join("summary.json"));
         assert_eq!(now["findings"][0]["signature"], then["findings"][0]["signature"], "{case}");
-    }
-}
-
-#[test]
-#[ignore = "slow: a capacity search, a hunt and two runs"]
-fn searches_and_runs_write_the_recorded_fields_and_columns() {
-    if !has_python() {
-        return;
-    }
-    let recorded = Recorded::unpack(ARCHIVE);
-    for (case, files) in [
-        ("pass-capacity", &["capacity.json", "capacity.csv"][..]),
-        ("fail-hunt", &["hunt.json", "least.toml"]),
-        ("pass-named", &["run.json", "evidence.csv", "resources.csv", "statuses.csv"]),
-        ("fail-crash", &["problems.csv"]),
-    ] {
-        let (folder, output) = recorded.repeat(case);
-        let run = entries(&folder.path().join("reports")).pop().unwrap_or_else(|| panic!("{output:?}"));
-        fs::write(run.join("hunt.json"), output.stdout).unwrap();
-        for file in files {
-            let [mut then, now] = [&recorded.at(case), &run].map(|run| fields(&read(&run.join(file))));
-            // These keys are data: a single node has no leader to aim at.
-            if let Some(Value::Object(not_tried)) = then.pointer_mut("/hunt/not_tried") {
-                not_tried.remove("aiming at the leader");
-            }
-            assert_eq!(differences(file, &then, &now), [""; 0]);
-        }
     }
 }

@@ -1,7 +1,6 @@
 //! The run directories, experiments, scenarios and scripts of every release still work.
 
 use std::{
-    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::{Command, Output},
@@ -18,7 +17,7 @@ use test_support::released::{copy, entries, folder, name, releases};
 
 const EVALUATION: &str = env!("CARGO_BIN_EXE_evaluation");
 
-fn read(path: PathBuf) -> Value {
+pub fn read(path: &Path) -> Value {
     fs::read_to_string(path).unwrap().parse().unwrap()
 }
 
@@ -28,10 +27,47 @@ fn runs(release: &Path) -> Vec<PathBuf> {
     all.flat_map(|run| if run.join("run.json").exists() { vec![run] } else { runs(&run) }).collect()
 }
 
-/// The summary that its release wrote, and today's.
-fn summaries(path: &Path) -> (Value, Value) {
+/// Asserts that today's summary has the requests, faults and checks of the release's, and its verdict.
+fn assert_whole(run: &Path, then: &Value, now: &Value) {
+    assert_eq!(now["operations"], then["operations"], "{run:?}");
+    let faults = |summary| each(summary, "faults", &["kind", "nodes", "healed_at_s"]);
+    assert_eq!(faults(now), faults(then), "{run:?}");
+    // There may be more checks today.
+    let [checks, earlier] = [now, then].map(|summary| each(summary, "checks", &["name", "result"]));
+    assert!(earlier.iter().all(|check| checks.contains(check)), "{run:?}: {earlier:?} became {checks:?}");
+    assert_eq!(now["original"]["verdict"], then["verdict"], "{run:?}");
+}
+
+/// These fields of each element of a list in a summary.
+fn each(summary: &Value, list: &str, fields: &[&str]) -> Vec<Value> {
+    let all = summary[list].as_array().unwrap().iter();
+    all.map(|one| fields.iter().map(|field| one.get(field).unwrap().clone()).collect()).collect()
+}
+
+/// Returns today's summary of a stored run.
+pub fn assert_opens_whole(path: &Path) -> Value {
     let run = RunDirectory::open(path).unwrap();
-    (read(path.join("summary.json")), summary_json(&run, &assess(&run)).parse().unwrap())
+    let now = summary_json(&run, &assess(&run)).parse().unwrap();
+    assert_whole(path, &read(&path.join("summary.json")), &now);
+    now
+}
+
+/// Reports a stored run in place, and returns what that has printed.
+pub fn assert_is_reported(run: &Path) -> String {
+    let (bytes, then) = (fs::read(run.join("summary.json")).unwrap(), read(&run.join("summary.json")));
+    let output = report(run);
+    assert_eq!(fs::read(run.join("summary.original.json")).ok(), Some(bytes), "{output:?}");
+    let now = read(&run.join("summary.json"));
+    assert_whole(run, &then, &now);
+    let code = match now["verdict"].as_str().unwrap() {
+        "pass" => 0,
+        "fail" => 1,
+        _ => 3,
+    };
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(printed.contains(&format!(" was {}; ", then["verdict"].as_str().unwrap())), "{printed}");
+    printed
 }
 
 fn copy_of(recorded: &str) -> TempDir {
@@ -45,58 +81,19 @@ fn report(run: &Path) -> Output {
 }
 
 #[test]
-fn released_runs_keep_their_verdicts_and_the_values_of_their_limits() {
+fn the_runs_of_every_release_open_whole() {
     for release in releases() {
-        let mut verdicts = BTreeSet::new();
-        for run in runs(&release) {
-            let (then, now) = summaries(&run);
-            assert_eq!(now["verdict"], then["verdict"], "{run:?}: {}", now["sentence"]);
-            assert_eq!(now["operations"], then["operations"], "{run:?}");
-            let limits = |summary: &Value| -> Vec<Value> {
-                let written =
-                    summary["limits"].as_array().unwrap().iter().filter(|one| one["implied"].is_null());
-                let rounded = |limit: &Value| limit["value"].as_f64().map(|value| format!("{value:.2}"));
-                written.map(|limit| json!([limit["text"], limit["holds"], rounded(limit)])).collect()
-            };
-            assert_eq!(limits(&now), limits(&then), "{run:?}");
-            verdicts.insert(then["verdict"].as_str().unwrap().to_owned());
-        }
-        assert!(verdicts.contains("pass") && verdicts.contains("fail"), "{release:?}: {verdicts:?}");
+        let all = runs(&release);
+        assert!(all.len() >= 3, "{release:?}");
+        all.iter().for_each(|run| drop(assert_opens_whole(run)));
     }
 }
 
 #[test]
-fn the_deprecated_fields_have_the_values_that_the_first_release_gave_them() {
-    let mut compared = 0;
-    for run in runs(&folder().join("fcad41b")) {
-        let (then, now) = summaries(&run);
-        for list in ["faults", "fault_kinds"] {
-            let Some(fields) = then[list][0].as_object() else { continue };
-            for (field, value) in fields.iter().filter(|(field, _)| field.starts_with("unavailable_")) {
-                assert_eq!(&now[list][0][field], value, "{run:?}: {field}");
-                compared += 1;
-            }
-        }
-    }
-    assert_eq!(compared, 12);
-}
-
-#[test]
-fn every_report_says_what_earlier_rules_do_not_check() {
-    for release in ["fcad41b", "facbc0a"] {
-        let run = copy_of(&format!("{release}/runs/timeouts"));
-        let output = report(run.path());
-        assert_eq!(output.status.code(), Some(0), "{output:?}");
-        let files =
-            ["report.html", "report.md", "summary.json"].map(|name| fs::read(run.path().join(name)).unwrap());
-        for text in files.iter().chain([&output.stdout]).map(|bytes| String::from_utf8_lossy(bytes)) {
-            for printed in
-                [&format!("the release that made it, {release}"), "Not checked: ", "the verdict would be "]
-            {
-                assert!(text.contains(printed), "{printed:?} is not in {text}");
-            }
-        }
-    }
+fn a_run_of_the_first_release_is_inconclusive_for_what_it_did_not_record() {
+    let printed = assert_is_reported(copy_of("fcad41b/runs/pass").path());
+    assert!(printed.starts_with("inconclusive: "), "{printed}");
+    assert!(printed.contains("not recorded: the size of the history"), "{printed}");
 }
 
 #[test]
@@ -118,22 +115,9 @@ fn a_released_experiment_is_reported() {
     }
 }
 
-/// These fields of each check in a summary.
-fn checks(summary: &Value, fields: &[&str]) -> Vec<Value> {
-    let all = summary["checks"].as_array().unwrap().iter();
-    all.flat_map(|check| fields.iter().map(|field| check.get(field).unwrap().clone())).collect()
-}
-
 #[test]
 fn a_released_run_of_a_custom_system_is_reported_whole() {
-    let run = copy_of("23ee089/runs/custom");
-    let then = read(run.path().join("summary.json"));
-    let output = report(run.path());
-    assert_eq!(output.status.code(), Some(0), "{output:?}");
-    let now = read(run.path().join("summary.json"));
-    let fields = ["name", "result", "operations"];
-    assert_eq!(checks(&now, &fields), checks(&then, &fields));
-    assert_eq!(now["faults"][0]["kind"], "kill");
+    assert_is_reported(copy_of("23ee089/runs/custom").path());
 }
 
 #[test]
@@ -146,8 +130,9 @@ fn the_released_scenario_of_a_custom_system_runs_again() {
     let output = Command::new(EVALUATION).args(arguments).current_dir(&run).output().unwrap();
     let now = crate::printed::summary(&output);
     // Not the verdict, which a busy machine makes inconclusive.
-    let fields = ["name", "result"];
-    assert_eq!(checks(&now, &fields), checks(&read(run.path().join("summary.json")), &fields), "{now}");
+    let checks = |summary| each(summary, "checks", &["name", "result"]);
+    let then = read(&run.path().join("summary.json"));
+    assert_eq!(checks(&now), checks(&then), "{now}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use evaluation_analysis::assessment::assess;
-use evaluation_report::{self as report, figure, summary::Summary, terminal};
+use evaluation_report::{self as report, figure, summary_json, terminal};
 use evaluation_run::RunDirectory;
 use loadgen_record::{Call, EventKind, HistoryRecord, Outcome, Reply, file, write_events};
 use loadgen_scenario::OperationKind;
@@ -100,9 +100,9 @@ fn change() -> impl Strategy<Value = Mutation> {
 fn evaluate(path: &Path, draw: bool) -> bool {
     let Ok(run) = RunDirectory::open(path) else { return false };
     let assessment = assess(&run);
-    let json = Summary::of(&run, &assessment).to_json();
+    let json = summary_json(&run, &assessment);
     serde_json::from_str::<serde_json::Value>(&json).unwrap();
-    assert!(!terminal::render(&assessment, path).is_empty());
+    assert!(!terminal::render(&run, &assessment, path, terminal::Detail::Brief).is_empty());
     if draw {
         figure::all(&run, &assessment).unwrap();
         report::write(path, &run, &assessment).unwrap();

@@ -37,7 +37,7 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     let scenario = Scenario::load(&folder.join(file::SCENARIO))?;
     let summary = Summary::of(folder, &scenario, manifest.interrupted.is_some())?;
     let storage = loadgen_record::table::Storage::for_run(folder, &scenario, &manifest);
-    let judged = Judged::with_storage(folder, &scenario, &manifest, &storage)?;
+    let judged = Judged::of(folder, &scenario, &manifest, &storage)?;
     let evidence = Evidence::read(folder)?;
     let doubts = evidence.doubts();
     let findings = findings(folder, &scenario, &evidence)?;

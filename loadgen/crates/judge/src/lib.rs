@@ -20,5 +20,5 @@ pub mod verdict;
 
 pub use self::{
     finding::{Doubt, Finding, HEADLINE_WIDTH, Kind, Member, Rule, Variant},
-    observations::{Edition, Errors, InjectedFault, LastWords, Leak, Observations, Silence, Violation},
+    observations::{Errors, InjectedFault, LastWords, Leak, Observations, Silence, Violation},
 };

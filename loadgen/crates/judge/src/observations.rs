@@ -17,17 +17,6 @@ use loadgen_scenario::{HistoryCheck, OperationId, Scenario};
 
 use crate::Member;
 
-/// The rules that apply. A run keeps those of the release that recorded it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Edition {
-    /// Checks and limits.
-    Checks,
-    /// Nodes must also start again.
-    Restarts,
-    /// All of them.
-    Current,
-}
-
 /// A fault that was injected.
 #[derive(Debug, Clone)]
 pub struct InjectedFault {
@@ -119,8 +108,6 @@ pub struct Leak {
 
 /// The facts of a run. A caller that knows fewer of them gets fewer findings.
 pub struct Observations<'a> {
-    /// The rules that apply.
-    pub edition: Edition,
     /// What was to happen.
     pub scenario: &'a Scenario,
     /// Whether it all did.
@@ -131,6 +118,8 @@ pub struct Observations<'a> {
     pub interruptions: Vec<Interruption>,
     /// When the load ended, s.
     pub end_s: f64,
+    /// Whether the run recorded how long its history is. If not, a missing part cannot be noticed.
+    pub has_history_size: bool,
     /// Whether the load had a request.
     pub has_requests: bool,
     /// Faults, heals and elections.
@@ -193,12 +182,12 @@ impl<'a> Observations<'a> {
             }
         }
         Self {
-            edition: Edition::Current,
             scenario,
             is_complete: true,
             interrupted: None,
             interruptions: Vec::new(),
             end_s: scenario.load.length().as_secs_f64(),
+            has_history_size: true,
             has_requests: true,
             events,
             faults,

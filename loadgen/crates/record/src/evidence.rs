@@ -94,7 +94,7 @@ impl EvidenceRow {
     }
 }
 
-/// The evidence for all faults of a run. Runs of earlier versions have none.
+/// The evidence for all faults of a run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Evidence {
     /// Sorted by fault and node.

@@ -15,14 +15,6 @@ pub enum Status {
     Code(i32),
     /// This signal ended it.
     Signal(i32),
-    /// The log of an earlier release says so.
-    #[serde(skip)]
-    Logged {
-        /// Its words.
-        text: String,
-        /// Whether they name an exit code.
-        has_code: bool,
-    },
 }
 
 impl fmt::Display for Status {
@@ -30,7 +22,6 @@ impl fmt::Display for Status {
         match self {
             Self::Code(code) => write!(f, "exit code {code}"),
             Self::Signal(signal) => write!(f, "signal {signal}"),
-            Self::Logged { text, .. } => f.write_str(text),
         }
     }
 }

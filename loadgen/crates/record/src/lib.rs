@@ -20,7 +20,6 @@ pub mod interruption;
 pub mod interval;
 mod latency;
 mod latency_lines;
-pub mod legacy;
 pub mod limit;
 mod machine;
 mod manifest;
@@ -63,7 +62,6 @@ pub use loadgen_cluster::{
 pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};
 pub use merge::merge;
-pub use merge::merge_named;
 pub use nodes::{NodeSample, read_node_samples, write_node_samples};
 pub use operation::Operation;
 pub use operations::Operations;

@@ -1,6 +1,6 @@
 //! `run.json`: what ran, where, and from which source.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use loadgen_cluster::{Containers, NodeLimits};
 use loadgen_scenario::Load;
@@ -10,7 +10,7 @@ use crate::{
     Bounds, HistoryCount, RecordError,
     bounds::{MAX_NAME, MAX_NODES, MAX_REASON, MAX_RECORDS, MAX_TIME_S},
     events::MAX_FAULTS,
-    file, formats,
+    formats,
     interruption::Interruption,
     problems::MAX_DETAIL,
     untrusted,
@@ -20,21 +20,8 @@ use crate::{
 pub(crate) const MAX_BYTES: u64 = 4 << 20;
 /// The maximum number of processors.
 const MAX_CPUS: f64 = 1e6;
-
-/// The edition of the rules by which new runs are judged. The first three were not recorded.
-const RULES: u32 = 4;
-
-/// The file: the released fields, and those that came later.
-#[derive(Serialize)]
-struct StoredManifest {
-    #[serde(flatten)]
-    manifest: Manifest,
-    /// The edition of the rules by which the run is judged.
-    rules: u32,
-    /// The reasons in `interrupted` as data: the first of each cause and member. Left out if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    interruptions: Vec<Interruption>,
-}
+/// The maximum number of interruptions.
+const MAX_INTERRUPTIONS: usize = 500;
 
 /// The description of a run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -105,6 +92,13 @@ pub struct Manifest {
     /// The number of load generators. Runs that did not record it had one.
     #[serde(default = "one")]
     pub generators: u32,
+    /// Always 4. Only programs up to 0.1.6 read it, which then judge the run by their newest rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<u32>,
+    /// The reasons in `interrupted` as data, the likely cause first: the first of each cause and member. Left out if there
+    /// are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interruptions: Vec<Interruption>,
 }
 
 fn one() -> u32 {
@@ -146,32 +140,24 @@ pub struct NodeManifest {
 impl Manifest {
     /// The driver of an existing cluster.
     pub const EXISTING: &str = "existing";
+    /// The value of `rules` in a new run.
+    pub const RULES: u32 = 4;
 
-    /// Whether the run in this folder was recorded by a release with earlier rules for its verdict.
-    pub fn has_earlier_rules(run: &Path) -> bool {
-        let read = |name| untrusted::read_text(&run.join(name), MAX_BYTES).ok();
-        let text = read(file::MANIFEST).or_else(|| read(file::UNFINISHED));
-        let stored = text.and_then(|text| serde_json::from_str::<serde_json::Value>(&text).ok());
-        stored.is_some_and(|stored| stored["rules"].as_u64() < Some(RULES.into()))
-    }
-
-    /// Writes the manifest.
+    /// Writes the manifest, without secrets. Thousands of faults may have failed for the same reason, so only the first
+    /// interruption of each cause and member is kept.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), RecordError> {
-        self.write_with(path, Vec::new())
-    }
-
-    pub(crate) fn write_with(
-        &self,
-        path: &Path,
-        interruptions: Vec<Interruption>,
-    ) -> Result<(), RecordError> {
-        let mut stored = StoredManifest { manifest: self.clone(), rules: RULES, interruptions };
+        let (mut stored, mut seen) = (self.clone(), BTreeSet::new());
+        stored.interruptions.retain(|one| seen.insert((one.cause, one.member)));
+        stored.interruptions.truncate(MAX_INTERRUPTIONS);
+        for one in &mut stored.interruptions {
+            one.detail = one.detail.chars().take(MAX_DETAIL).collect();
+        }
         let secrets = loadgen_cluster::mask::Mask::of(path);
         let details = stored.interruptions.iter_mut().map(|interruption| &mut interruption.detail);
-        details.chain(&mut stored.manifest.interrupted).for_each(|text| *text = secrets.redact(text));
+        details.chain(&mut stored.interrupted).for_each(|text| *text = secrets.redact(text));
         let text = serde_json::to_string_pretty(&stored).map_err(|e| RecordError::malformed(path, e))?;
         crate::replace::replace(path, text + "\n")
     }
@@ -211,6 +197,13 @@ impl Manifest {
                 bounds.most("history.records", counted.records, MAX_RECORDS)?;
                 bounds.text("history.blake3", &counted.blake3, MAX_NAME)?;
             }
+        }
+        bounds.count("interruptions", self.interruptions.len(), MAX_INTERRUPTIONS)?;
+        for one in &self.interruptions {
+            bounds.most("interruptions.fault", one.fault.unwrap_or(0) as u64, MAX_FAULTS - 1)?;
+            bounds.number("interruptions.at_s", one.at_s.unwrap_or(0.0), 0.0..=MAX_TIME_S)?;
+            bounds.text("interruptions.service", one.service.as_deref().unwrap_or(""), MAX_DETAIL)?;
+            bounds.text("interruptions.detail", &one.detail, 4 * MAX_DETAIL)?;
         }
         Ok(())
     }
@@ -259,54 +252,6 @@ impl Manifest {
             .chain(containers)
             .chain(nodes)
             .map(|(field, name)| (field, name.as_str()))
-    }
-}
-
-/// The maximum number of interruptions in a manifest.
-const MAX_STORED: usize = 500;
-
-impl Interruption {
-    /// Reads those of a run directory. Runs of earlier releases and killed runs have none: see [`crate::legacy`].
-    ///
-    /// # Errors
-    /// If the manifest exists, but cannot be read or is malformed.
-    pub fn read(run: &Path) -> Result<Vec<Self>, RecordError> {
-        #[derive(Deserialize)]
-        struct Stored {
-            #[serde(default)]
-            interruptions: Vec<Interruption>,
-        }
-        let path = run.join(file::MANIFEST);
-        if !path.exists() {
-            return Ok(Vec::new());
-        }
-        let text = untrusted::read_text(&path, MAX_BYTES)?;
-        let Stored { interruptions } =
-            serde_json::from_str(&text).map_err(|e| RecordError::malformed(&path, e))?;
-        let bounds = Bounds::of(&path);
-        bounds.count("interruptions", interruptions.len(), MAX_STORED)?;
-        for one in &interruptions {
-            bounds.most("interruptions.fault", one.fault.unwrap_or(0) as u64, MAX_FAULTS - 1)?;
-            bounds.number("interruptions.at_s", one.at_s.unwrap_or(0.0), 0.0..=MAX_TIME_S)?;
-            bounds.text("interruptions.service", one.service.as_deref().unwrap_or(""), MAX_DETAIL)?;
-            bounds.text("interruptions.detail", &one.detail, 4 * MAX_DETAIL)?;
-        }
-        Ok(interruptions)
-    }
-
-    /// Writes the manifest of a run directory with the first of each cause and member: thousands of faults may have failed
-    /// for the same reason.
-    ///
-    /// # Errors
-    /// If the file cannot be written.
-    pub fn write(run: &Path, manifest: &Manifest, mut interruptions: Vec<Self>) -> Result<(), RecordError> {
-        let mut seen = std::collections::BTreeSet::new();
-        interruptions.retain(|one| seen.insert((one.cause, one.member)));
-        interruptions.truncate(MAX_STORED);
-        for one in &mut interruptions {
-            one.detail = one.detail.chars().take(MAX_DETAIL).collect();
-        }
-        manifest.write_with(&run.join(file::MANIFEST), interruptions)
     }
 }
 
@@ -396,25 +341,13 @@ mod tests {
         };
         let mut all = vec![Interruption::new(Cause::FaultFailed, "€".repeat(2000)); 1000];
         all.push(restart.clone());
-        Interruption::write(folder.path(), &manifest, all).unwrap();
-        assert_eq!(Interruption::read(folder.path()).unwrap()[1..], *std::slice::from_ref(&restart));
-        Interruption::write(folder.path(), &manifest, vec![Interruption { at_s: Some(1e99), ..restart }])
-            .unwrap();
-        assert!(Interruption::read(folder.path()).unwrap_err().to_string().contains("interruptions.at_s"));
-    }
-
-    #[test]
-    fn a_manifest_knows_which_nodes_did_not_start() {
-        let failed =
-            |node| loadgen_cluster::error::LocalError::Start { node, reason: "no".to_owned().into() };
-        let why = format!("fault 0: {}; fault 1: {}", failed(3), failed(loadgen_cluster::FIRST_PEER));
-        let manifest: Manifest = serde_json::from_value(serde_json::json!({
-            "format": 1, "name": "a-1", "scenario": "a", "seed": 1, "driver": "process", "version": "0.1.0",
-            "commit": null, "build": "debug", "started": "2026-11-21T03:50:07Z", "load_s": 3.0, "users": 4,
-            "interrupted": why, "complete": false, "nodes": [],
-            "machine": { "os": "Linux", "kernel": "6", "cpu": "one", "cores": 2, "memory_bytes": 1 },
-        }))
-        .unwrap();
-        assert_eq!(manifest.failed_restarts(), [3]);
+        let read_back = |interruptions| {
+            let path = folder.path().join("run.json");
+            Manifest { interruptions, ..manifest.clone() }.write(&path).unwrap();
+            Manifest::read(&path)
+        };
+        assert_eq!(read_back(all).unwrap().interruptions[1..], *std::slice::from_ref(&restart));
+        let error = read_back(vec![Interruption { at_s: Some(1e99), ..restart }]).unwrap_err();
+        assert!(error.to_string().contains("interruptions.at_s"));
     }
 }

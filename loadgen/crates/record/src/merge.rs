@@ -25,15 +25,7 @@ const MAX_LATENCIES: u64 = 4 << 30;
 ///
 /// # Errors
 /// If a file cannot be read or written.
-pub fn merge(parts: &[PathBuf], run: &Path, started: SystemTime) -> Result<Counted, RecordError> {
-    merge_named(parts, run, started, OperationNames::default())
-}
-
-/// The same for operations with these names.
-///
-/// # Errors
-/// If a file cannot be read or written.
-pub fn merge_named(
+pub fn merge(
     parts: &[PathBuf],
     run: &Path,
     started: SystemTime,

@@ -93,13 +93,7 @@ impl Latencies {
         (!self.sorted.is_empty()).then(|| sum_ns / self.count() as f64 / 1e6)
     }
 
-    /// All latencies, ascending, ns.
-    pub fn sorted_ns(&self) -> &[u64] {
-        &self.sorted
-    }
-
-    /// Each latency, or the upper bound of each bin, ascending, ns, with the number of operations that had it. Unlike
-    /// [`Self::sorted_ns`], this is also right for a long run.
+    /// Each latency, or the upper bound of each bin, ascending, ns, with the number of operations that had it.
     pub fn counts(&self) -> impl Iterator<Item = (u64, usize)> {
         self.sorted.iter().enumerate().map(|(bin, ns)| {
             let Some(bins) = &self.bins else { return (*ns, 1) };

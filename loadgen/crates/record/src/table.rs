@@ -49,12 +49,7 @@ impl Storage {
             }
         };
         let is_long = operations > LONG_RUN && !scenario.checks_history();
-        // Runs of earlier releases keep their exact figures.
-        if is_long && !Manifest::has_earlier_rules(folder) {
-            Self::Disk(folder.to_owned())
-        } else {
-            Self::Memory
-        }
+        if is_long { Self::Disk(folder.to_owned()) } else { Self::Memory }
     }
 
     /// How latencies are collected.

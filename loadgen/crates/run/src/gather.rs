@@ -6,7 +6,7 @@ use std::{
 };
 
 use loadgen_cluster::pool::Part;
-use loadgen_record::{Counted, HistoryCount, file, merge_named};
+use loadgen_record::{Counted, HistoryCount, file, merge};
 use loadgen_scenario::client::OperationNames;
 
 use crate::{RunError, folder, progress::Step};
@@ -49,7 +49,7 @@ pub(crate) fn gather(
         history.parts.first().cloned().unwrap_or_default()
     } else {
         let _step = Step::begin("merging what the generators recorded");
-        let whole = merge_named(parts, run, started, names)?;
+        let whole = merge(parts, run, started, names)?;
         folder::remove_parts(run)?;
         whole
     };

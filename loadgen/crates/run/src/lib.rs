@@ -56,7 +56,7 @@ pub use machine::describe as describe_machine;
 pub use options::RunOptions;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
 pub use redaction::Redaction;
-pub use start::{Started, SystemOptions, start_cluster, start_servers};
+pub use start::Started;
 use tokio::sync::watch;
 pub use watching::WatchOptions;
 

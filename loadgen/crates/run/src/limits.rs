@@ -8,7 +8,6 @@ use loadgen_judge::{
 };
 use loadgen_record::{
     Manifest, Operation, Operations, RecordError, file,
-    interruption::Interruption,
     limit::{LimitReport, Population, Recordings, Stalls, flows, unstalled_elections},
     read_events, read_machine_samples, read_node_samples,
     resources::{self, Resources},
@@ -28,19 +27,12 @@ pub struct Judged {
 }
 
 impl Judged {
-    /// Judges the limits of the run in `folder`. Those that only measured delays break are undecided.
+    /// Judges the limits of the run in `folder`, with its operations in `storage`. Those that only measured delays break are
+    /// undecided.
     ///
     /// # Errors
     /// If its records cannot be read.
-    pub fn of(folder: &Path, scenario: &Scenario, manifest: &Manifest) -> Result<Self, RecordError> {
-        Self::with_storage(folder, scenario, manifest, &Storage::Memory)
-    }
-
-    /// The same, with the operations in `storage`.
-    ///
-    /// # Errors
-    /// If its records cannot be read.
-    pub fn with_storage(
+    pub fn of(
         folder: &Path,
         scenario: &Scenario,
         manifest: &Manifest,
@@ -72,10 +64,8 @@ impl Judged {
         let nodes = &present(file::NODES).map_or(Ok(Vec::new()), |path| read_node_samples(&path))?;
         let samples = &resources::read(folder)?;
         let resources = Resources { load: &scenario.load, nodes, samples, events: &events };
-        let recordings =
-            Recordings { scenario, manifest, machine, nodes, events: &events, operations: &[], end_s };
-        let has_earlier_rules = Manifest::has_earlier_rules(folder);
-        let stalls = Stalls::by_rules(recordings, operations, has_earlier_rules);
+        let recordings = Recordings { scenario, manifest, machine, nodes, events: &events, end_s };
+        let stalls = Stalls::of(recordings, operations);
         let exclusions = Exclusions::of(&stalls);
         let measured = || operations.iter().filter(|operation| scenario.load.is_measured(operation.due_ns));
         let populations: [OnceCell<Population>; Exclusions::COUNT] = Default::default();
@@ -99,18 +89,16 @@ impl Judged {
             resources.measure(limit).map_or_else(|| judge(limit), |measured| compare(limit, measured, false))
         });
         let mut limits = Vec::from_iter(limits);
-        let interruptions =
-            if manifest.interrupted.is_some() { Interruption::read(folder)? } else { Vec::new() };
         let circumstances = Circumstances {
             scenario,
-            interruption: interruptions.first().map(|first| first.cause),
+            interruption: manifest.interruptions.first().map(|first| first.cause),
             flows: ended.rows(),
             traffic: &traffic::read(folder)?,
             stalls: &stalls,
             latest_ms: milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3),
             in_flight: 0,
             at_best: &[],
-            starvation: excuses::starvation(&recordings, operations).filter(|_| !has_earlier_rules),
+            starvation: excuses::starvation(&recordings, operations),
         };
         excuses::doubt_limits(&circumstances, &mut limits);
         Ok(Self { limits, not_judged })
@@ -182,7 +170,7 @@ limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ stead
             "machine": { "os": "Linux", "kernel": "6", "cpu": "one", "cores": 2, "memory_bytes": 1 },
         }))
         .unwrap();
-        let judged = Judged::of(folder.path(), &scenario, &manifest).unwrap();
+        let judged = Judged::of(folder.path(), &scenario, &manifest, &Storage::Memory).unwrap();
         let shown: Vec<_> = judged.limits.iter().map(|limit| (limit.holds, limit.shown.as_str())).collect();
         assert_eq!(shown, [(true, "20 ms"), (false, "0.66666 (2 of 3)"), (false, "1")]);
         let broken: Vec<_> = judged.broken().map(|limit| limit.text.as_str()).collect();
@@ -192,13 +180,13 @@ limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ stead
         // Its own timeouts explain errors, but no election.
         let timings = vec![traffic::Timing { unread: 1, ..Default::default() }];
         traffic::write(folder.path(), &[traffic::Traffic { timings, matches: Vec::new() }]).unwrap();
-        let judged = Judged::of(folder.path(), &scenario, &manifest).unwrap();
+        let judged = Judged::of(folder.path(), &scenario, &manifest, &Storage::Memory).unwrap();
         assert_eq!(Vec::from_iter(judged.broken().map(|limit| &limit.text)), ["elections == 0"]);
         std::fs::remove_file(folder.path().join(file::TIMINGS)).unwrap();
 
         // If the load generator stood still at an unknown time, the cluster is not to blame.
         manifest.stood_still_s = Some(2.0);
-        let judged = Judged::of(folder.path(), &scenario, &manifest).unwrap();
+        let judged = Judged::of(folder.path(), &scenario, &manifest, &Storage::Memory).unwrap();
         assert_eq!(judged.broken().count(), 0);
         assert_eq!(judged.limits.iter().filter(|limit| limit.undecided).count(), 2);
     }

@@ -1,13 +1,9 @@
 //! Starts the processes of a run: nodes, the servers of an external system, peers and the database.
 
-use std::{
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{os::unix::fs::PermissionsExt as _, path::Path, sync::Arc};
 
 use loadgen_cluster::{
-    Cluster, Driver, DriverError, Host, LinkNeeds, NodePrograms,
+    Cluster, Driver, DriverError, Host, NodePrograms,
     access::NodeAccess,
     retention::Retention,
     spec::{Blueprint, DriverOptions},
@@ -68,26 +64,7 @@ fn hosts_in_use(driver: Driver, hosts: &[Host]) -> Vec<Host> {
     if driver == Driver::Hosts { hosts.to_vec() } else { Vec::new() }
 }
 
-/// Starts a cluster and waits until its nodes listen. Only the driver `hosts` uses `hosts`.
-///
-/// # Errors
-/// If the driver cannot start it. Nothing that was started remains.
-pub async fn start_cluster(
-    driver: Driver,
-    hosts: &[Host],
-    options: StartOptions,
-) -> Result<Arc<dyn Cluster>, DriverError> {
-    if driver == Driver::Hosts && hosts.is_empty() {
-        return Err(DriverError::new("the hosts driver needs at least one host"));
-    }
-    let placing = DriverOptions {
-        hosts: hosts_in_use(driver, hosts),
-        ..loadgen_veil::settings::driver_options(&options)
-    };
-    start_nodes(driver, placing, options, NodePrograms::default()).await
-}
-
-/// The same with other executables for the nodes, if the driver can use them.
+/// Starts a cluster and waits until its nodes listen. They run `programs`, if the driver can use them.
 pub(crate) async fn start_nodes(
     driver: Driver,
     placing: DriverOptions,
@@ -122,38 +99,7 @@ pub struct Started {
     pub store: Arc<dyn Store>,
 }
 
-/// The settings for starting the servers of a system.
-pub struct SystemOptions {
-    /// The system, with its settings.
-    pub system: System,
-    /// The number of servers.
-    pub nodes: u32,
-    /// What faults will do to links.
-    pub links: LinkNeeds,
-    /// Decides jitter, loss and resets of the link proxy.
-    pub seed: u64,
-    /// The folder in which the servers' folders are created.
-    pub folder: PathBuf,
-    /// The executable that becomes each server.
-    pub program: PathBuf,
-    /// Keep the servers' data.
-    pub keep_data: bool,
-}
-
 /// Starts the servers of a system. Returns `None` for Veil, which the drivers start.
-///
-/// # Errors
-/// If a server is not installed or does not start. All servers that were started are then ended.
-pub async fn start_servers(options: SystemOptions) -> Result<Option<Started>, SystemError> {
-    let SystemOptions { system, nodes, links, seed, folder, program, keep_data } = options;
-    start_store(
-        system,
-        nodes,
-        DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data)),
-    )
-    .await
-}
-
 pub(crate) async fn start_store(
     system: System,
     nodes: u32,

@@ -32,6 +32,7 @@ pub fn run_fields(root: &Path) -> String {
         "loadgen/crates/cluster/src",
         "loadgen/crates/record/src",
         "loadgen/crates/record/src/limit",
+        "evaluation/crates/run/src/migrate.rs",
         "evaluation/crates/analysis/src/limit",
         "evaluation/crates/report/src/summary",
         "evaluation/crates/report/src/traffic.rs",
@@ -42,8 +43,8 @@ pub fn run_fields(root: &Path) -> String {
                     `[]` marks a list, and `NAME` a kind of operation.\n"
         .to_owned();
     for (file, name) in [
-        ("summary.json", "ExtendedSummary<Summary<ExtendedFault, Kind>>"),
-        ("run.json", "StoredManifest"),
+        ("summary.json", "Summary"),
+        ("run.json", "Manifest"),
         ("events.csv", "Event"),
         ("transitions.csv", "Transition"),
         ("completed-tasks.csv", "TaskCount"),

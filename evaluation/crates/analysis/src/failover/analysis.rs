@@ -33,13 +33,6 @@ pub fn analyse(run: &RunDirectory) -> Vec<Failover> {
     if part.tells_all_of(&failovers) { failovers } else { analyse_service(run, &Service::of(run)) }
 }
 
-/// The same, but a fault is over with the first good second, whatever happens after it.
-pub(crate) fn analyse_until_good(run: &RunDirectory) -> Vec<Failover> {
-    let mut service = Service::of(run);
-    service.counts_relapses = false;
-    analyse_service(run, &service)
-}
-
 pub(super) fn analyse_service(run: &RunDirectory, service: &Service<'_>) -> Vec<Failover> {
     let tenures = Tenures::of(run);
     let occurrences = instant::narrowed(run, &tenures);
@@ -52,8 +45,7 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service<'_>) -> Vec<
         let next = later.iter().find(|other| !other.overlays(fault));
         let next_asked_s = Ends::of(service, fault, next).next_asked_s;
         let elect = tenures.elect(fault, next_asked_s.unwrap_or(f64::INFINITY));
-        let outlasted = if service.counts_relapses { outlasted(service, fault, later) } else { 0 };
-        let ends = Ends::of(service, fault, later.get(outlasted));
+        let ends = Ends::of(service, fault, later.get(outlasted(service, fault, later)));
         let earlier = Earlier { last: failovers.last(), disturbances: &disturbances };
         let leadership = (tenures.before(fault.asked_s), elect);
         let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
@@ -138,7 +130,7 @@ fn figures(
     let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
     let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
     let start = noticed_s(service, fault, seen_s, &quiet)
-        .filter(|_| !run.has_first_definitions())
+        .filter(|_| instant::has_first_evidence(run))
         .unwrap_or(fault.injected_s);
     let limit_s = limit_s.max(start);
 
@@ -160,7 +152,6 @@ fn figures(
 
     // The first good second after the last loss of work before `to_s`.
     let good_after_losses = |good_s: f64, to_s: f64| match baseline
-        .filter(|_| service.counts_relapses)
         .and_then(|before| service.last_loss(&before, good_s, to_s.min(limit_s).min(seen_s)))
     {
         Some(lost_s) => good_from(lost_s + ROUNDING_S),
@@ -171,9 +162,8 @@ fn figures(
     // that were in flight then belong to the healing.
     let active_until_s = fault.healing_s.map_or(limit_s, |at_s| at_s - AT_FAULT_S).min(limit_s).min(seen_s);
     let mut good_s = good_from(start).and_then(|good_s| good_after_losses(good_s, active_until_s));
-    while let Some(from_s) = good_s
-        .map(|good_s| good_s + service::SECOND_S)
-        .filter(|at_s| service.counts_relapses && *at_s < active_until_s)
+    while let Some(from_s) =
+        good_s.map(|good_s| good_s + service::SECOND_S).filter(|at_s| *at_s < active_until_s)
     {
         let later = measure(Window { from_s, to_s: active_until_s, seen_s });
         let Stretch { from_s: began_s, to_s: ended_s, next_answer_s, .. } = later.stretch;
@@ -257,10 +247,7 @@ fn figures(
         (None, _) => undecided(start, start),
     };
     let charged_s = until_s.min(seen_s).max(fault.asked_s);
-    let lost_until_s = match service.counts_relapses {
-        true => (until_s + service::SECOND_S).min(limit_s),
-        false => recovered_s.unwrap_or(limit_s),
-    };
+    let lost_until_s = (until_s + service::SECOND_S).min(limit_s);
     let planned = run.scenario.faults.get(fault.index);
     Failover {
         index: fault.index,
@@ -290,8 +277,7 @@ fn figures(
             Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
         }),
         settled_s,
-        lost_work: service
-            .lost_between(if run.release().is_none() { fault.asked_s } else { start }, lost_until_s),
+        lost_work: service.lost_between(fault.asked_s, lost_until_s),
         caught_up_ms: None,
         baseline,
         until_s,

@@ -6,14 +6,14 @@ use loadgen_record::table::Rows;
 use super::Gap;
 
 /// When operations were answered.
-pub(crate) struct Answers<'a> {
+pub(super) struct Answers<'a> {
     sorted_s: Rows<'a, f64>,
     end_s: f64,
 }
 
 impl<'a> Answers<'a> {
     /// The answers of a run at these times, which are sorted.
-    pub(crate) fn new(run: &RunDirectory, times_s: Rows<'a, f64>) -> Self {
+    pub(super) fn new(run: &RunDirectory, times_s: Rows<'a, f64>) -> Self {
         let end_s = run.end_s();
         // After an early end, fewer and fewer were waiting.
         let seen = times_s.partition_point(|at_s| run.manifest.interrupted.is_none() || *at_s <= end_s);
@@ -22,7 +22,7 @@ impl<'a> Answers<'a> {
     }
 
     /// The longest gap that overlaps a time. Only its part before `to_s` decides which one that is.
-    pub(crate) fn longest_gap(&self, from_s: f64, to_s: f64) -> Gap {
+    pub(super) fn longest_gap(&self, from_s: f64, to_s: f64) -> Gap {
         let first = self.sorted_s.partition_point(|at_s| *at_s <= from_s);
         let mut longest = Gap { from_s, to_s: from_s, open_ended: false };
         let mut longest_s = 0.0;

@@ -1,6 +1,6 @@
 //! When a fault took effect: between its request and the first evidence of its effect. A driver may confirm it much later.
 
-use evaluation_run::RunDirectory;
+use evaluation_run::{RunDirectory, Unrecorded};
 use loadgen_record::{
     evidence::COMMAND_MS,
     transitions::{NodeCondition, Transition},
@@ -8,11 +8,15 @@ use loadgen_record::{
 
 use super::{occurrence::Occurrence, tenures::Tenures};
 
+/// Whether the run shows the first evidence of a fault. If not, the driver's confirmation bounds the instant.
+pub(super) fn has_first_evidence(run: &RunDirectory) -> bool {
+    !run.lacks(Unrecorded::Transitions)
+}
+
 /// Every fault of a run, in order of time, with its instant narrowed by what the run saw of the nodes.
 pub(super) fn narrowed(run: &RunDirectory, tenures: &Tenures) -> Vec<Occurrence> {
     let mut all = Occurrence::all(&run.events);
-    // Runs of earlier releases keep the confirmation.
-    for fault in all.iter_mut().filter(|_| !run.has_first_definitions()) {
+    for fault in &mut all {
         let commands = run.evidence.of(fault.index).iter().filter(|row| row.what == COMMAND_MS);
         let command_ms = commands.filter_map(|row| row.amount).fold(0.0, f64::max);
         fault.latest_s = fault.latest_s.max(fault.asked_s + command_ms / 1e3);
@@ -22,7 +26,9 @@ pub(super) fn narrowed(run: &RunDirectory, tenures: &Tenures) -> Vec<Occurrence>
         let silent_s = between(run, fault.asked_s, fault.latest_s).find(is_silent).map(|one| one.at_s);
         let elected_s = tenures.elect(fault, fault.latest_s).ms().map(|ms| fault.asked_s + ms / 1e3);
         let evidence = [silent_s, detected_s(run, tenures, fault, fault.latest_s), elected_s];
-        if let Some(at_s) = evidence.into_iter().flatten().reduce(f64::min) {
+        if let Some(at_s) =
+            evidence.into_iter().flatten().reduce(f64::min).filter(|_| has_first_evidence(run))
+        {
             (fault.injected_s, fault.latest_s) = (at_s, at_s);
         }
     }
@@ -46,4 +52,23 @@ pub(super) fn detected_s(
 fn between(run: &RunDirectory, from_s: f64, to_s: f64) -> impl Iterator<Item = &Transition> {
     let first = run.transitions.partition_point(|one| one.at_s < from_s);
     run.transitions[first..].iter().take_while(move |one| one.at_s <= to_s)
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_synthetic::SyntheticRun;
+    use loadgen_record::EventKind;
+
+    use super::*;
+    use crate::failover::analyse;
+
+    #[test]
+    fn a_late_confirmation_is_the_instant_only_if_transitions_were_not_recorded() {
+        let mut run = SyntheticRun::leader_kill().run();
+        run.events.iter_mut().find(|event| event.event == EventKind::Fault).unwrap().completed_s = 15.6;
+        run.events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
+        assert!(analyse(&run)[0].injected_s < 15.4);
+        run.not_recorded.push(Unrecorded::Transitions);
+        assert_eq!(analyse(&run)[0].injected_s, 15.6);
+    }
 }

@@ -33,8 +33,6 @@ use loadgen_scenario::{FailoverFigure, OperationId};
 pub(crate) use crate::downtime::DECIDING_S;
 pub use crate::downtime::Stretch;
 pub use analysis::analyse;
-pub(crate) use analysis::analyse_until_good;
-pub(crate) use answers::Answers;
 use disturbance::Disturbances;
 pub use kind::{KindFigures, kinds};
 pub use noise::Noise;

@@ -13,7 +13,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::OperationId;
 
-use super::{Again, Answers, Gap, recovery::Waits};
+use super::{Again, Gap, answers::Answers, recovery::Waits};
 use crate::downtime::{Stretch, Stretches, Sweep, demand};
 
 /// The first good second is searched for in steps of this length, s.
@@ -121,8 +121,6 @@ pub(super) struct Service<'a> {
     pub end_s: f64,
     /// Whether it was ended early.
     pub cut_off: bool,
-    /// Whether outages and losses after the first good second belong to a fault.
-    pub counts_relapses: bool,
     /// When successes completed, ascending.
     successes: Table<f64>,
     /// In the order in which they were due.
@@ -188,7 +186,6 @@ impl<'a> Service<'a> {
             run,
             end_s,
             cut_off: run.manifest.interrupted.is_some(),
-            counts_relapses: true,
             successes: successes.finish(),
             operations,
             kinds,

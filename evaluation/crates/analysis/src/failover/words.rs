@@ -14,19 +14,6 @@ pub fn participle(fault: &Failover) -> String {
     }
 }
 
-/// `n2, the leader, was killed`.
-pub fn what_happened(fault: &Failover) -> String {
-    let did = participle(fault);
-    let nodes = fault.node_names();
-    let were = if nodes.contains(',') { "were" } else { "was" };
-    let led = fault.leader_before.is_some_and(|(leader, _)| fault.nodes.contains(&leader));
-    match (led, fault.nodes.len()) {
-        (true, 1) => format!("{nodes}, the leader, was {did}"),
-        (true, _) => format!("{nodes}, the leader among them, {were} {did}"),
-        (false, _) => format!("{nodes} {were} {did}"),
-    }
-}
-
 /// `kill of the leader (n2)`; `kill of n2`.
 pub fn fault_name(fault: &Failover) -> String {
     let nodes = fault.node_names();

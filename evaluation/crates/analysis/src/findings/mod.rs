@@ -6,10 +6,9 @@ mod silences;
 
 use evaluation_check::CheckReport;
 use evaluation_run::{
-    RunDirectory,
+    RunDirectory, Unrecorded,
     message::{Message, Severity},
 };
-pub(crate) use loadgen_judge::Edition;
 pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant, rules::checks::violation};
 use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, rules};
 use loadgen_record::{
@@ -26,22 +25,6 @@ use crate::{
 
 /// All findings of a run, the most serious first.
 pub fn find(
-    run: &RunDirectory,
-    failovers: &[Failover],
-    checks: &[CheckReport],
-    limits: &[LimitReport],
-) -> Vec<Finding> {
-    let edition = match run.release() {
-        Some(_) => Edition::Checks,
-        None if run.has_earlier_rules => Edition::Restarts,
-        None => Edition::Current,
-    };
-    find_by(edition, run, failovers, checks, limits)
-}
-
-/// The same by these rules.
-pub(crate) fn find_by(
-    edition: Edition,
     run: &RunDirectory,
     failovers: &[Failover],
     checks: &[CheckReport],
@@ -69,12 +52,12 @@ pub(crate) fn find_by(
         text: one.to_string(),
     });
     rules::find(&Observations {
-        edition,
         scenario: &run.scenario,
         is_complete: run.manifest.complete,
         interrupted: run.manifest.interrupted.as_deref(),
-        interruptions: run.interruptions(),
+        interruptions: run.manifest.interruptions.clone(),
         end_s: run.end_s(),
+        has_history_size: !run.lacks(Unrecorded::HistorySize),
         has_requests: !run.rows().is_empty(),
         events: &run.events,
         faults: faults.collect(),

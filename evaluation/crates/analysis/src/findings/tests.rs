@@ -33,14 +33,11 @@ fn kinds(run: &RunDirectory) -> Vec<Kind> {
 }
 
 #[test]
-fn an_outage_fails_unless_it_follows_a_fault_or_is_intended_or_of_an_earlier_release() {
+fn an_outage_fails_unless_it_follows_a_fault_or_is_intended() {
     let mut run = changed(6.0, fail);
     let reason = &assess(&run).judgement.reasons[0];
     assert!(reason.starts_with("outage without a fault: almost no operation"), "{reason}");
     assert_eq!(kinds(&changed(15.0, fail)), []);
-    run.has_earlier_rules = true;
-    assert_eq!(kinds(&run), []);
-    run.has_earlier_rules = false;
     run.scenario.pass.implied.retain(|implied| *implied != Implied::Recovered);
     assert_eq!(kinds(&run), []);
 }
@@ -133,25 +130,25 @@ fn the_cause_of_an_interruption_decides_and_its_words_do_not() {
     let words = "fault 0: node n1 does not start: says a command";
     run.manifest.interrupted = Some(words.to_owned());
     let failure = Interruption::new(Cause::FaultFailed, words);
-    run.recorded_interruptions =
+    run.manifest.interruptions =
         vec![Interruption { member: Some(2), fault: Some(0), at_s: Some(25.0), ..failure }];
     assert_eq!(assess(&run).judgement.verdict, Verdict::Inconclusive);
     assert_eq!(signatures(&run)[0], "incomplete/as_planned/fault_failed");
-    run.recorded_interruptions[0].cause = Cause::NotStarted;
+    run.manifest.interruptions[0].cause = Cause::NotStarted;
     let found = &assess(&run).findings[0];
     assert_eq!((found.verdict(), &*found.text), (Verdict::Fail, "n2 did not start again"));
     assert_eq!((found.fault, found.span_s), (Some(0), Some((25.0, 25.0))));
 }
 
 #[test]
-fn a_crash_that_an_earlier_release_recorded_keeps_its_reason() {
-    let (run, records) = SyntheticRun::leader_kill().run_and_records();
-    let folder = tempfile::tempdir().unwrap();
-    evaluation_synthetic::write(folder.path(), &run, &records);
-    let rows = "node,symptom,detail\n2,crashed,n2 exited unexpectedly: bad checksum\n";
-    std::fs::write(folder.path().join("problems.csv"), rows).unwrap();
-    let run = RunDirectory::open(folder.path()).unwrap();
-    assert_eq!(assess(&run).judgement.reasons, ["n2 crashed: bad checksum"]);
+fn a_run_without_the_size_of_its_history_can_fail_but_not_pass() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.not_recorded.push(Unrecorded::HistorySize);
+    let judgement = assess(&run).judgement;
+    assert_eq!(judgement.verdict, Verdict::Inconclusive);
+    assert_eq!(judgement.reasons, ["the history may be incomplete: its size was not recorded"]);
+    run.readback.as_mut().unwrap().nodes[0].images.clear();
+    assert_eq!(assess(&run).judgement.verdict, Verdict::Fail);
 }
 
 #[test]
@@ -168,7 +165,7 @@ fn a_request_that_stays_unanswered_while_a_busy_machine_stalls_is_in_doubt() {
     use evaluation_synthetic::machine::{always, stall};
     use loadgen_record::{
         MachineMetric,
-        trials::{State, TrialRecord},
+        trials::{State, TrialRecord, Unsteady},
     };
 
     let mut run = changed(0.0, |_| {});
@@ -182,6 +179,7 @@ fn a_request_that_stays_unanswered_while_a_busy_machine_stalls_is_in_doubt() {
         subject,
         ..Default::default()
     };
+    run.unsteady = vec![Unsteady::new(state, &trial.subject, "")];
     run.trials = vec![TrialRecord::default(), trial];
     always(&mut run, MachineMetric::CpuPressurePercent, 100.0);
     assert_eq!(assess(&run).judgement.verdict, Verdict::Fail, "it was prompt on as busy a machine");

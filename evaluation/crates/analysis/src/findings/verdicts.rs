@@ -266,14 +266,6 @@ fn implied_limits_stand_in_the_report_like_written_ones() {
 }
 
 #[test]
-fn a_node_that_does_not_start_again_is_a_failure_and_other_mishaps_are_not() {
-    let after = |why: &str| verdict(|run| run.manifest.interrupted = Some(why.to_owned()));
-    let failed = after("fault 0: node n2 does not start: its log is damaged");
-    assert_eq!((failed.verdict, failed.reasons[0].as_str()), (Verdict::Fail, "n2 did not start again"));
-    assert_eq!(after("fault 0: node n2: it cannot be signalled").verdict, Verdict::Inconclusive);
-}
-
-#[test]
 fn a_run_has_the_same_verdict_when_it_is_read_from_its_files() {
     let (mut run, records) = SyntheticRun::leader_kill().run_and_records();
     let folder = tempfile::tempdir().unwrap();

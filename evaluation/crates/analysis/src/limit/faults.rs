@@ -37,8 +37,7 @@ impl Delays<'_> {
 
     /// How late operations were sent in some time, ms, apart from the stalls that are already subtracted.
     fn late_ms(self, from_s: f64, to_s: f64, stalled_ms: f64) -> f64 {
-        let subtracted_ms = if self.run.has_earlier_rules { 0.0 } else { stalled_ms };
-        (self.generator.between_ms(from_s, to_s) - subtracted_ms).max(self.generator.apart_ms)
+        (self.generator.between_ms(from_s, to_s) - stalled_ms).max(self.generator.apart_ms)
     }
 
     /// The lost work of a fault, without the operations that stalls explain.
@@ -223,15 +222,12 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         FailoverFigure::Recover => fault.recover_ms(),
         FailoverFigure::Unavailable | FailoverFigure::LostWork => None,
     }
-    .map(|(least, most)| (least, if delays.run.has_first_definitions() { least } else { most }))
     .unwrap_or((value, value));
     let stalled_ms = delays.stalled_ms(fault.injected_s, fault.injected_s + least / 1e3);
     let [value, most] = [least, most].map(|ms| match figure {
         FailoverFigure::LostWork => delays.lost_work(fault),
         _ => (ms - stalled_ms).max(0.0),
     });
-    // The first releases counted from the confirmation.
-    let most = if delays.run.release().is_some() { value } else { most };
     let shown = match figure {
         FailoverFigure::Elect if value.is_infinite() => "no new leader was elected".to_owned(),
         FailoverFigure::Recover if value.is_infinite() => "not recovered".to_owned(),

@@ -1,6 +1,6 @@
 //! Conditions that every run must meet to pass, so that a run without evidence does not pass.
 
-use evaluation_run::{RunDirectory, totals::Totals};
+use evaluation_run::{RunDirectory, Unrecorded, totals::Totals};
 use loadgen_judge::limits::Condition;
 use loadgen_record::{
     limit::{LATEST_MS, Stalls},
@@ -16,7 +16,7 @@ use super::{
 use crate::failover::{Again, Failover, Recover};
 
 /// The text of the limit on the end of the load.
-pub(crate) const AT_THE_END: &str = "every kind of operation was answered at the end";
+const AT_THE_END: &str = "every kind of operation was answered at the end";
 
 /// Evaluates the implied limits of a run, in the order of reports, except those that the scenario disables.
 pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<LimitReport> {
@@ -105,11 +105,13 @@ fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Condition {
 /// The history is as complete as when it was recorded. Missing parts prove nothing against the cluster.
 fn whole_history(run: &RunDirectory) -> Condition {
     let records = run.manifest.history.as_ref().map_or(0, |history| history.whole.records);
+    let unrecorded = run.lacks(Unrecorded::HistorySize).then(|| "its size was not recorded".to_owned());
+    let doubt = run.history_flaw.clone().or(unrecorded);
     Condition {
-        holds: run.history_flaw.is_none(),
+        holds: doubt.is_none(),
         unseen: true,
         value: None,
-        shown: run.history_flaw.clone().unwrap_or_else(|| format!("{records} records, all intact")),
+        shown: doubt.unwrap_or_else(|| format!("{records} records, all intact")),
         samples: records,
     }
 }

@@ -18,8 +18,6 @@ pub use loadgen_record::limit::LimitReport;
 use loadgen_record::limit::{LATEST_MS, Population, Stalls, flows, unstalled_elections};
 use loadgen_scenario::{Limit, Metric, OutcomeKind, Window};
 
-// Public because a release had it.
-pub(crate) use self::implied::AT_THE_END;
 pub use self::windows::Windows;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
@@ -38,7 +36,7 @@ pub fn unexcused_if_starved(run: &RunDirectory, failovers: &[Failover]) -> Optio
 }
 
 fn starvation(run: &RunDirectory) -> Option<f64> {
-    excuses::starvation(&run.recordings(), run.rows()).filter(|_| !run.has_earlier_rules)
+    excuses::starvation(&run.recordings(), run.rows())
 }
 
 fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<f64>) -> Vec<LimitReport> {
@@ -59,7 +57,7 @@ fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<
     });
     let circumstances = Circumstances {
         scenario: &run.scenario,
-        interruption: run.interruptions().first().map(|first| first.cause),
+        interruption: run.manifest.interruptions.first().map(|first| first.cause),
         flows: run.flows.rows(),
         traffic: &run.traffic,
         stalls: &run.stalls(),
@@ -75,7 +73,7 @@ fn evaluate_with(run: &RunDirectory, failovers: &[Failover], starvation: Option<
 }
 
 /// Measures every limit, without regard to an early end or a late load generator.
-pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
     let exclusions = Exclusions::of(&stalls);
     // For each window.

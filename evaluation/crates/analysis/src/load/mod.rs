@@ -29,7 +29,7 @@ pub struct LoadFigures {
     pub by_operation: BTreeMap<OperationId, Period>,
     /// Each stage with requests, or each part of a ramp, in order.
     pub steps: Vec<Step>,
-    /// The seals that each node completed; empty if there were none, or an earlier release recorded the run.
+    /// The seals that each node completed; empty if there were none, or they were not recorded.
     pub tasks: BTreeMap<u64, u64>,
     /// The successes that arrived before the load ended. Unlike all else here, it includes the warm-up.
     pub arrived: u64,

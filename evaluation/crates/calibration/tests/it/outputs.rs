@@ -7,7 +7,7 @@ use std::{
 };
 
 use evaluation_calibration::{Ledger, Script};
-use evaluation_report::terminal::{Detail, render_run};
+use evaluation_report::terminal::{Detail, render};
 use loadgen_scenario::Scenario;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -45,9 +45,9 @@ impl Outputs {
     pub fn of_run(script: &Script, scenario: Scenario) -> Self {
         let root = TempDir::new().unwrap();
         let (folder, ledger) = evaluation_calibration::run(script, scenario, root.path()).unwrap();
-        let made = evaluation_report::make_lean(&folder).unwrap();
+        let made = evaluation_report::make(&folder).unwrap();
         assert_eq!(made.run.manifest.interrupted, None);
-        let summary = render_run(&made.run, &made.assessment, &made.html, Detail::Full);
+        let summary = render(&made.run, &made.assessment, &made.html, Detail::Full);
         let summary = Vec::from_iter(summary.split_whitespace()).join(" ");
         Self { folder, summary, ledgers: vec![ledger], narrow: "summary.csv", _root: root }
     }

@@ -80,7 +80,7 @@ pub fn main(mut args: RunArgs, json: bool, junit: Option<&Path>) -> anyhow::Resu
         Err(error) => End::Aborted(format!("a step could not be run: {}", console::sentence(&error))),
     };
     for run in runner.steps.iter().filter_map(|step| step.run.as_ref()) {
-        if let Err(error) = evaluation_report::make_lean(&folder.join(run)) {
+        if let Err(error) = evaluation_report::make(&folder.join(run)) {
             console::aside(format_args!(
                 "warning: a step has no report: {}",
                 escape::line(&error.to_string())

@@ -43,7 +43,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
                 place.display()
             );
         }
-        let made = evaluation_report::make_lean(path)?;
+        let made = evaluation_report::make(path)?;
         measured.push(Measured::of(run.combination, run.settings.clone(), path, &made));
         progress.inc(1);
     }

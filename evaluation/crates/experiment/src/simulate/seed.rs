@@ -243,7 +243,9 @@ fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
         Finding::of_run(signature("not_serving", why), format!("n{node} does not answer at the end: {why}"))
     });
     let interrupted = run.manifest.interrupted.clone().unwrap_or_default();
-    findings.extend(Finding::of_interruptions(&run.interruptions(), interrupted).into_iter().chain(silent));
+    findings.extend(
+        Finding::of_interruptions(&run.manifest.interruptions, interrupted).into_iter().chain(silent),
+    );
     SeedResult {
         seed: run.scenario.seed,
         history: run

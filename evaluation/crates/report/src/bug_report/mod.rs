@@ -150,7 +150,11 @@ fn versions(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
         manifest.version, manifest.seed, machine.os, machine.kernel
     ));
     facts.extend(manifest.commit.iter().map(|commit| format!("commit {commit}")));
-    facts.extend([words::earlier_rules(run, assessment), words::stalls(assessment)].into_iter().flatten());
+    facts.extend(
+        [words::original_verdict(run), words::not_recorded(run), words::stalls(assessment)]
+            .into_iter()
+            .flatten(),
+    );
     facts
 }
 

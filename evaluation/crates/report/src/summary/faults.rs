@@ -1,11 +1,8 @@
 //! The faults in `summary.json`: one by one, and grouped by kind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_analysis::{
-    failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable},
-    released,
-};
+use evaluation_analysis::failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable};
 use evaluation_run::RunDirectory;
 use loadgen_record::{evidence::EvidenceRow, statistics::Distribution};
 use loadgen_scenario::client::OperationNames;
@@ -31,7 +28,7 @@ pub struct Fault {
     pub injected_at_s: f64,
     /// When it was healed.
     pub healed_at_s: Option<f64>,
-    /// The time to elect a new leader, at most; in a run of 0.1.5 or earlier, at least.
+    /// The time to elect a new leader, at most.
     pub elect_ms: Option<f64>,
     /// The downtime: the outage that begins with the fault.
     pub unavailable: Outage,
@@ -55,48 +52,19 @@ pub struct Fault {
     pub lost_work: u64,
     /// From the healing until its nodes had everything that the cluster had then.
     pub caught_up_ms: Option<f64>,
-}
-
-/// A fault with the fields that are newer than the released type.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct ExtendedFault {
-    /// The released fields.
-    #[serde(flatten)]
-    pub figures: Fault,
-    /// Both bounds of its instant, and of what is timed from it.
-    #[serde(flatten)]
-    pub instants: Instants,
+    /// When it was requested. It took effect between then and `injected_at_s`.
+    pub asked_at_s: f64,
+    /// When another node was first seen without a leader, before the election.
+    pub detected_at_s: Option<f64>,
+    /// The lower bound of the time to elect a new leader.
+    pub elect_at_least_ms: Option<f64>,
+    /// Its upper bound.
+    pub elect_at_most_ms: Option<f64>,
+    /// The upper bound of the recovery time. `recover_ms` is the lower one.
+    pub recover_at_most_ms: Option<f64>,
     /// What it did: its rows of `evidence.csv`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRow>,
-}
-
-/// What follows from the uncertainty of a fault's instant.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct Instants {
-    /// When it was requested. It took effect between then and `injected_at_s`.
-    asked_at_s: f64,
-    /// When another node was first seen without a leader, before the election.
-    detected_at_s: Option<f64>,
-    /// The lower bound of the time to elect a new leader.
-    elect_at_least_ms: Option<f64>,
-    /// Its upper bound.
-    elect_at_most_ms: Option<f64>,
-    /// The upper bound of the recovery time. `recover_ms` is the lower one.
-    recover_at_most_ms: Option<f64>,
-}
-
-impl Instants {
-    pub(crate) fn of(fault: &Failover) -> Self {
-        let (least, most) = fault.elect_ms().unzip();
-        Self {
-            asked_at_s: rounded(fault.asked_s),
-            detected_at_s: fault.detected_s.map(rounded),
-            elect_at_least_ms: least.map(rounded),
-            elect_at_most_ms: most.map(rounded),
-            recover_at_most_ms: fault.recover_ms().map(|(_, most)| rounded(most)),
-        }
-    }
 }
 
 /// An outage, with the noise to compare it with.
@@ -188,8 +156,18 @@ pub struct OverFaults {
 }
 
 impl Fault {
-    pub(crate) fn of(fault: &Failover, run: &RunDirectory) -> Self {
-        let names = run.scenario.operation_names();
+    pub(super) fn all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Self> {
+        // An untrusted run may repeat a fault thousands of times, which must not multiply its evidence.
+        let mut listed = BTreeSet::new();
+        let faults = failovers.iter().map(|fault| {
+            let evidence = if listed.insert(fault.index) { run.evidence.of(fault.index) } else { &[] };
+            Self::of(fault, run.scenario.operation_names(), evidence.to_vec())
+        });
+        faults.collect()
+    }
+
+    fn of(fault: &Failover, names: OperationNames, evidence: Vec<EvidenceRow>) -> Self {
+        let (least, most) = fault.elect_ms().unzip();
         Self {
             index: fault.index,
             kind: fault.kind.clone(),
@@ -198,7 +176,7 @@ impl Fault {
             affected_leader: fault.elect != Elect::NotLeader,
             injected_at_s: rounded(fault.injected_s),
             healed_at_s: fault.healed_s.map(rounded),
-            elect_ms: fault.elect.ms().and(released::elect_ms(run, fault)).map(rounded),
+            elect_ms: most.map(rounded),
             unavailable: Outage::of(&fault.unavailable, names),
             healing: fault.healing.as_ref().map(|outage| Outage::of(outage, names)),
             distinguishable: fault.is_distinguishable(),
@@ -214,6 +192,12 @@ impl Fault {
             recover_undecided: matches!(fault.recover, Recover::Undecided { .. }),
             lost_work: fault.lost_work,
             caught_up_ms: fault.caught_up_ms.map(rounded),
+            asked_at_s: rounded(fault.asked_s),
+            detected_at_s: fault.detected_s.map(rounded),
+            elect_at_least_ms: least.map(rounded),
+            elect_at_most_ms: most.map(rounded),
+            recover_at_most_ms: fault.recover_ms().map(|(_, most)| rounded(most)),
+            evidence,
         }
     }
 }
@@ -244,12 +228,11 @@ impl Outage {
 }
 
 impl Kind {
-    pub(crate) fn of(kind: &KindFigures, run: &RunDirectory, all: &[Failover]) -> Self {
-        let own = all.iter().filter(|fault| fault.kind == kind.kind);
+    pub(super) fn of(kind: &KindFigures) -> Self {
         Self {
             kind: kind.kind.clone(),
             n: kind.faults,
-            elect_ms: OverFaults::of(&own.filter_map(|fault| released::elect_ms(run, fault)).collect()),
+            elect_ms: OverFaults::of(&kind.elect),
             distinguishable: kind.distinguishable,
             not_compared: kind.unknown,
             unavailable_at_least_ms: OverFaults::of(&kind.unavailable),
@@ -264,7 +247,7 @@ impl Kind {
 }
 
 impl OverFaults {
-    pub(crate) fn of(values: &Distribution) -> Self {
+    fn of(values: &Distribution) -> Self {
         let quantile = |q| values.quantile(q).filter(|value| value.is_finite()).map(rounded);
         Self {
             n: values.count(),

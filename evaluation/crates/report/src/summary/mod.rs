@@ -1,6 +1,5 @@
 //! `summary.json`: for scripts and CI. Fields may be added. If the meaning of a field changes, it gets a new name, and
-//! the format a
-//! new number.
+//! the format a new number.
 
 mod causes;
 mod faults;
@@ -16,7 +15,6 @@ use loadgen_record::{
 use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 
-pub(crate) use self::faults::{ExtendedFault, Instants};
 pub use self::{
     causes::{ErrorCount, MachineStalls, Wait},
     faults::{Fault, Kind, Noise, Outage, OverFaults},
@@ -27,7 +25,7 @@ use evaluation_analysis::{
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{RunDirectory, escape};
+use evaluation_run::{RunDirectory, Unrecorded, escape};
 use loadgen_record::statistics::Latencies;
 
 use crate::words;
@@ -38,8 +36,8 @@ const MAX_WAITS: usize = 20;
 /// The whole summary. Times are milliseconds if the name says `_ms`, and seconds since the load began if it says `_s`.
 /// Values that
 /// did not exist or were not observed are `null`.
-#[derive(Debug, Clone, Serialize)]
-pub struct Summary<F = Fault, K = Kind> {
+#[derive(Serialize)]
+pub struct Summary {
     /// The version of this format; 2.
     pub format: u32,
     /// The run's name.
@@ -64,9 +62,9 @@ pub struct Summary<F = Fault, K = Kind> {
     /// Load generator lag, from the scheduled time to sending: of all at the top, and of each operation under its name.
     pub send_error_ms: WithEach<Quantiles>,
     /// Every fault, in order of time.
-    pub faults: Vec<F>,
+    pub faults: Vec<Fault>,
     /// The same, grouped by kind.
-    pub fault_kinds: Vec<K>,
+    pub fault_kinds: Vec<Kind>,
     /// Where writes spent their time; empty if the nodes did not report it.
     pub stages: Vec<StageSample>,
     /// The results of all checks.
@@ -95,6 +93,43 @@ pub struct Summary<F = Fault, K = Kind> {
     pub waits: Vec<Wait>,
     /// Why operations were not answered, the most frequent error first.
     pub errors: Vec<ErrorCount>,
+    /// Why it is not a pass, as data, the most serious first. The verdict follows from them alone.
+    findings: Vec<Finding>,
+    /// Throughput, success rate and latency after the warm-up, as every other output has them.
+    measured: AfterWarmup,
+    /// The HTTP responses by operation and status; only with HTTP templates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    statuses: Vec<loadgen_record::statuses::StatusCount>,
+    /// The user's own rules, the worst first; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    properties: Vec<PropertyResult>,
+    /// The figures of each flow, warm-up included; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    flows: Vec<crate::traffic::FlowFigures>,
+    /// The phases and bytes of each request; only with HTTP templates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    timings: Vec<loadgen_record::traffic::Timing>,
+    /// Where the scenario may not do what was meant; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    /// The rows of `excused.csv`; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    excused: Vec<loadgen_record::excused::Excused>,
+    /// What another version of the program concluded; only if there is a `summary.original.json`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    original: Option<Original>,
+    /// What runs record today, and this one did not; only if there is any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_recorded: Vec<Unrecorded>,
+}
+
+/// The result in `summary.original.json`.
+#[derive(Serialize)]
+struct Original {
+    /// `pass`, `fail` or `inconclusive`.
+    verdict: &'static str,
+    /// The version of the program that wrote it.
+    version: String,
 }
 
 /// How many operations were requested, and how they ended.
@@ -240,25 +275,7 @@ pub struct Check {
 impl Summary {
     /// Summarizes an assessed run.
     pub fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
-        let faults = assessment.failovers.iter().map(|fault| Fault::of(fault, run)).collect();
-        Self::with(
-            run,
-            assessment,
-            faults,
-            assessment.kinds.iter().map(|kind| Kind::of(kind, run, &assessment.failovers)).collect(),
-        )
-    }
-}
-
-impl<F: Serialize, K: Serialize> Summary<F, K> {
-    pub(crate) fn with(
-        run: &RunDirectory,
-        assessment: &Assessment,
-        faults: Vec<F>,
-        fault_kinds: Vec<K>,
-    ) -> Self {
         let names = run.scenario.operation_names();
-        let note = words::earlier_rules(run, assessment).map_or_else(String::new, |note| format!("; {note}"));
         Self {
             format: formats::SUMMARY.written.into(),
             run: run.manifest.name.clone(),
@@ -266,13 +283,13 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
             seed: run.manifest.seed,
             commit: run.manifest.commit.clone(),
             verdict: assessment.judgement.verdict.name(),
-            sentence: words::sentence(assessment) + &note,
+            sentence: words::sentence(assessment),
             reasons: assessment.judgement.reasons.clone(),
             operations: WithEach::of(assessment, names, Counts::of),
             latency_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.latencies)),
             send_error_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.send_errors)),
-            faults,
-            fault_kinds,
+            faults: Fault::all(run, &assessment.failovers),
+            fault_kinds: assessment.kinds.iter().map(Kind::of).collect(),
             stages: run.stages.clone(),
             checks: assessment.checks.iter().map(Check::of).collect(),
             limits: assessment.limits.clone(),
@@ -290,64 +307,6 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
             machine_stalls: MachineStalls::of(run, assessment),
             waits: assessment.waits.iter().take(MAX_WAITS).map(|wait| Wait::of(wait, names)).collect(),
             errors: assessment.errors.iter().map(|error| ErrorCount::of(error, names)).collect(),
-        }
-    }
-
-    /// The summary as JSON, for people to read too.
-    pub fn to_json(&self) -> String {
-        to_json(self)
-    }
-}
-
-/// The summary with the fields that its released type has no room for.
-#[derive(Serialize)]
-pub(crate) struct ExtendedSummary<S> {
-    #[serde(flatten)]
-    pub(crate) summary: S,
-    #[serde(flatten)]
-    pub(crate) added: AddedFields,
-}
-
-/// Those fields.
-#[derive(Serialize)]
-pub(crate) struct AddedFields {
-    /// Why it is not a pass, as data, the most serious first. The verdict follows from them alone.
-    findings: Vec<Finding>,
-    /// Throughput, success rate and latency after the warm-up, as every other output has them.
-    measured: AfterWarmup,
-    /// The HTTP responses by operation and status; only with HTTP templates.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    statuses: Vec<loadgen_record::statuses::StatusCount>,
-    /// The user's own rules, the worst first; only if there are any.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    properties: Vec<PropertyResult>,
-    /// The figures of each flow, warm-up included; only if there are any.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    flows: Vec<crate::traffic::FlowFigures>,
-    /// The phases and bytes of each request; only with HTTP templates.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    timings: Vec<loadgen_record::traffic::Timing>,
-    /// Where the scenario may not do what was meant; only if there are any.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-    /// The rows of `excused.csv`; only if there are any.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    excused: Vec<loadgen_record::excused::Excused>,
-}
-
-/// A row of `properties.csv` with its result.
-#[derive(Serialize)]
-struct PropertyResult {
-    /// `pass`, `fail`, `inconclusive` or `not_reached`.
-    result: Status,
-    /// The row.
-    #[serde(flatten)]
-    property: Property,
-}
-
-impl AddedFields {
-    pub(crate) fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
-        Self {
             findings: assessment.findings.iter().map(Finding::of).collect(),
             measured: AfterWarmup::of(run, assessment),
             statuses: run.statuses.clone(),
@@ -358,8 +317,21 @@ impl AddedFields {
             properties: (run.properties.all.iter().cloned())
                 .map(|property| PropertyResult { result: property.status(), property })
                 .collect(),
+            original: (run.original.as_ref())
+                .map(|one| Original { verdict: one.verdict, version: one.version.clone() }),
+            not_recorded: run.not_recorded.clone(),
         }
     }
+}
+
+/// A row of `properties.csv` with its result.
+#[derive(Serialize)]
+struct PropertyResult {
+    /// `pass`, `fail`, `inconclusive` or `not_reached`.
+    result: Status,
+    /// The row.
+    #[serde(flatten)]
+    property: Property,
 }
 
 /// JSON for people to read too.

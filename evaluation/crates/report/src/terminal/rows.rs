@@ -24,36 +24,39 @@ const FEW: usize = 3;
 /// Each label with its entries. A label without entries is not printed.
 pub(super) fn all(
     assessment: &Assessment,
-    run: Option<&RunDirectory>,
+    run: &RunDirectory,
     detail: Detail,
 ) -> Vec<(&'static str, Vec<String>)> {
-    let failed = run.filter(|_| assessment.judgement.verdict == Verdict::Fail);
+    let failed = (assessment.judgement.verdict == Verdict::Fail).then_some(run);
     let names = assessment.names;
     let hit_leader = assessment.failovers.iter().all(|fault| fault.elect != Elect::NotLeader);
     let commands = words::commands(&assessment.properties);
     let mut rows = vec![
         ("reason", Vec::from_iter(words::full_reason(assessment).cloned())),
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
+        // Two labels, so that a full screen drops neither.
+        ("original", Vec::from_iter(words::original_verdict(run))),
+        ("missing", Vec::from_iter(words::not_recorded(run))),
         ("requests", vec![requests(assessment)]),
         ("commands", Vec::from_iter(commands.clone())),
-        ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
+        ("status", Vec::from_iter(words::statuses(&run.statuses))),
         ("errors", errors(assessment, detail, names)),
         ("throughput", Vec::from_iter(words::throughput(assessment))),
         ("latency", vec![latency(assessment)]),
         ("seals", Vec::from_iter(seals(assessment, detail))),
-        ("http", run.map(traffic::totals).unwrap_or_default()),
+        ("http", traffic::totals(run)),
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
-        ("evidence", run.map(|run| evidence(run, detail)).unwrap_or_default()),
-        ("excused", shorten(run.into_iter().flat_map(words::excused), detail)),
-        ("growth", run.map(|run| growth(run, detail)).unwrap_or_default()),
+        ("evidence", evidence(run, detail)),
+        ("excused", shorten(words::excused(run).into_iter(), detail)),
+        ("growth", growth(run, detail)),
         ("checks", checks(&assessment.checks, detail)),
         ("properties", properties(&assessment.properties, detail)),
         ("violation", violations(&assessment.checks, detail)),
         ("limits", limits(assessment, false, detail)),
         ("implied", limits(assessment, true, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
-        ("warning", shorten(run.into_iter().flat_map(traffic::warnings), detail)),
+        ("warning", shorten(traffic::warnings(run).into_iter(), detail)),
         ("note", notes(assessment)),
     ];
     rows.retain(|(label, _)| match *label {

@@ -6,7 +6,7 @@ use super::*;
 
 #[track_caller]
 fn assert_summary(run: &RunDirectory, start: &str, parts: &[&str]) {
-    let text = render_run(run, &assess(run), Path::new("report.html"), Detail::Brief);
+    let text = render(run, &assess(run), Path::new("report.html"), Detail::Brief);
     assert!(text.starts_with(start) && text.contains("\n\nplot:   figures/"), "{text}");
     assert!(text.ends_with(".png\ntable:  summary.csv\nreport: report.html\n"), "{text}");
     assert!(text.lines().count() <= 24 && text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
@@ -58,7 +58,7 @@ fn an_inconclusive_run_is_not_mistaken_for_a_failure() {
 fn the_full_summary_lists_every_fault_check_and_limit() {
     let run = SyntheticRun::many_kills(5).run();
     let assessment = assess(&run);
-    let text = render_run(&run, &assessment, Path::new("report.html"), Detail::Full);
+    let text = render(&run, &assessment, Path::new("report.html"), Detail::Full);
     assert_eq!(text.matches(" killed at ").count(), 5, "{text}");
     assert_eq!(text.matches("examined").count(), assessment.checks.len(), "{text}");
     assert!(assessment.limits.iter().all(|limit| text.contains(&limit.text)), "{text}");

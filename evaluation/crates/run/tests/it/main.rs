@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod migration;
 mod packing;
 
 use evaluation_run::*;

@@ -26,7 +26,7 @@ impl Exclusions {
 
     /// What the limits of a run with these stalls are judged without.
     pub fn of(stalls: &Stalls) -> Self {
-        Self([stalls.cleared(), stalls.clone(), stalls.with_doubts()])
+        Self([Stalls::default(), stalls.clone(), stalls.with_doubts()])
     }
 
     /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.
@@ -46,8 +46,7 @@ impl Exclusions {
         if limit.excludes_stalls && !stalls.is_empty() {
             let had_samples = judged.samples > 0;
             let has_losses = !judged.holds && matches!(limit.metric, Metric::OkRatio | Metric::Count(_));
-            let most =
-                if has_losses && !stalls.excuses_any_loss { MAX_SHARE_FOR_LOSSES } else { MAX_STALLED_SHARE };
+            let most = if has_losses { MAX_SHARE_FOR_LOSSES } else { MAX_STALLED_SHARE };
             judged = report(1);
             judged.shown += &format!(", without {} of machine stalls", time(stalls.excluded_s() * 1e3));
             if judged.holds && stalls.share() > most {

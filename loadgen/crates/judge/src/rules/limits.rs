@@ -26,6 +26,7 @@ fn finding(run: &Observations, report: &LimitReport) -> Option<Finding> {
     let LimitReport { text, implied, shown, .. } = report;
     let kind = kind_of_limit(report)?;
     let what = match kind {
+        Kind::HistoryMissing if !run.has_history_size => "the history may be incomplete".to_owned(),
         Kind::HistoryMissing => "the history is incomplete".to_owned(),
         Kind::GeneratorLate => "the load generator fell behind".to_owned(),
         Kind::Undecided => format!("limit {text:?} could not be decided"),

@@ -11,7 +11,7 @@ mod trials;
 use loadgen_record::properties::{Modality, Source};
 
 pub use self::limits::kind_of_limit;
-use crate::{Edition, Finding, Kind, Observations, Rule, excuses};
+use crate::{Finding, Kind, Observations, Rule, excuses};
 
 /// A line in the table of rules.
 pub struct RuleEntry {
@@ -19,7 +19,6 @@ pub struct RuleEntry {
     pub findings: &'static str,
     /// What it requires.
     pub about: &'static str,
-    since: Edition,
     find: fn(&Observations) -> Vec<Finding>,
 }
 
@@ -28,79 +27,65 @@ pub const RULES: [RuleEntry; 10] = [
     RuleEntry {
         findings: "`wrong_answer` or `diverged`, with the check",
         about: "No [built-in check](checks.md) finds a violation, whether or not it is [required](verdict.md#required-checks).",
-        since: Edition::Checks,
         find: |run| run.violations.iter().map(checks::violation).collect(),
     },
     RuleEntry {
         findings: "`not_recovered/restarts`",
         about: "Every member starts again after a fault.",
-        since: Edition::Restarts,
         find: members::not_started,
     },
     RuleEntry {
         findings: "`crash/no_crash`, `not_recovered/serves`, `diverged/replicas_agree`",
         about: "No member [exits by itself](verdict.md#exits). After the last heal, every node answers, and those that serve reads agree.",
-        since: Edition::Current,
         find: members::not_back,
     },
     RuleEntry {
         findings: "`outage/no_outage`",
         about: "There is no [outage without a fault](verdict.md#outages-without-a-fault).",
-        since: Edition::Current,
         find: |run| Vec::from_iter(outage::longest(run)),
     },
     RuleEntry {
         findings: "`not_recovered/steady`, `undecided/steady`",
         about: "After each trial, every request works [as well as before](verdict.md#as-well-as-before), and every command and check has a result.",
-        since: Edition::Current,
         find: trials::unsteady,
     },
     RuleEntry {
         findings: "`leak/no_leak`",
         about: "No node [leaks file descriptors](scenarios.md#resource-limits).",
-        since: Edition::Current,
         find: members::leaks,
     },
     RuleEntry {
         findings: "`wrong_answer`, `command_failed`, `not_recovered`, `log_match` or `undecided`, with `response`, `check`, `assertion`, `command` or `log`",
         about: "[Your own rules](../testing/rules.md) and [test commands](../testing/commands.md) hold, and have a result.",
-        since: Edition::Current,
         find: properties::find,
     },
     RuleEntry {
         findings: "`crash/no_crash`, `log_match/log`, `wrong_answer/response`",
         about: "No exit, log line or missed deadline has only a doubt as its [excuse](excuses.md).",
-        since: Edition::Current,
         find: excuses::in_doubt,
     },
     RuleEntry {
         findings: "`limit`, `unavailable`, `not_recovered`, `generator_late`, `history_missing` or `undecided`, with the limit or check",
         about: "Every required check is decided, and every [limit](scenarios.md#limits) and [implied limit](verdict.md#implied-limits) is met.",
-        since: Edition::Checks,
         find: |run| [checks::undecided(run), limits::not_met(run)].concat(),
     },
     RuleEntry {
         findings: "`incomplete`, `ineffective_fault`, `no_requests` or `not_injected`, with `as_planned`",
         about: "The run has requests and goes on to its end, and every fault is injected, [takes effect](verdict.md#faults-must-take-effect) and is healed.",
-        since: Edition::Checks,
         find: plan::find,
     },
 ];
 
 /// All findings of a run, the most serious first.
 pub fn find(run: &Observations) -> Vec<Finding> {
-    let rules = RULES.iter().filter(|rule| rule.since <= run.edition);
-    let mut findings = Vec::from_iter(rules.flat_map(|rule| (rule.find)(run)));
-    if run.edition >= Edition::Current {
-        limits::name_the_error(run, &mut findings);
-        // Queued work is not done while requests fail, so they come first.
-        let has_outage = findings.iter().any(|one| one.rule == Rule::Steady && one.is_failure());
-        let is_backlog =
-            |one: &Finding| has_outage && one.rule == Rule::Property(Source::Check, Modality::Eventually);
-        findings
-            .sort_by_key(|one| if is_backlog(one) { one.kind.max(Kind::CommandFailed) } else { one.kind });
-        excuses::cast_doubts(run, &mut findings);
-    }
+    let mut findings = Vec::from_iter(RULES.iter().flat_map(|rule| (rule.find)(run)));
+    limits::name_the_error(run, &mut findings);
+    // Queued work is not done while requests fail, so they come first.
+    let has_outage = findings.iter().any(|one| one.rule == Rule::Steady && one.is_failure());
+    let is_backlog =
+        |one: &Finding| has_outage && one.rule == Rule::Property(Source::Check, Modality::Eventually);
+    findings.sort_by_key(|one| if is_backlog(one) { one.kind.max(Kind::CommandFailed) } else { one.kind });
+    excuses::cast_doubts(run, &mut findings);
     for finding in findings.iter_mut().filter(|one| one.rule != Rule::AsPlanned) {
         members::add_cause(run, finding);
         trials::attribute(run, finding);

@@ -11,10 +11,6 @@ const MAX_CALLS: usize = 3;
 /// Only the last trial of a run can have failed.
 pub(super) fn unsteady(run: &Observations) -> Vec<Finding> {
     let last = run.trials.last();
-    // Earlier releases recorded only the first, with its trial.
-    let first = last
-        .filter(|_| run.unsteady.is_empty())
-        .map(|last| Unsteady { node: last.node, ..Unsteady::new(last.state, &last.subject, &last.detail) });
     let moment = last.map_or("after the last heal".to_owned(), |last| {
         let faults = run.faults.iter().filter(|fault| last.fault_numbers().contains(&fault.index));
         match name_once(run, faults) {
@@ -22,34 +18,31 @@ pub(super) fn unsteady(run: &Observations) -> Vec<Finding> {
             names => format!("{:.0} s after {names}", last.ended_s - last.healed_s),
         }
     });
-    let findings =
-        run.unsteady.iter().chain(&first).filter_map(|one @ Unsteady { subject, detail, .. }| {
-            let place = one.node.map(|id| format!(" at {}", run.label(id))).unwrap_or_default();
-            let (kind, what) = match one.state {
-                // These have findings of their own.
-                State::Steady | State::Violated | State::Interrupted => return None,
-                State::NotReady => {
-                    (Kind::Undecided, format!("did not work{place} even before the first fault"))
-                }
-                State::Unknown if one.requests > 0 => {
-                    (Kind::Undecided, format!("was not seen to work as before{place} {moment}"))
-                }
-                State::Unknown => (Kind::Undecided, format!("had no result{place} {moment}")),
-                State::Slow => (Kind::NotRecovered, format!("is still slow{place} {moment}")),
-                State::Failing | State::Unanswered | State::Overloaded => {
-                    (Kind::NotRecovered, format!("keeps failing{place} {moment}"))
-                }
-            };
-            let variant = if one.state == State::Slow { Variant::Slow } else { Variant::Request };
-            Some(Finding {
-                variant: Some(variant(subject.clone())),
-                members: Vec::from_iter(one.node.map(|id| run.member(id))),
-                span_s: last.map(|last| (last.healed_s, last.ended_s)),
-                evidence: vec![detail.clone()],
-                unsteady: Some(one.clone()),
-                ..Finding::new(kind, Rule::Steady, format!("{subject} {what}: {detail}"))
-            })
-        });
+    let findings = run.unsteady.iter().filter_map(|one @ Unsteady { subject, detail, .. }| {
+        let place = one.node.map(|id| format!(" at {}", run.label(id))).unwrap_or_default();
+        let (kind, what) = match one.state {
+            // These have findings of their own.
+            State::Steady | State::Violated | State::Interrupted => return None,
+            State::NotReady => (Kind::Undecided, format!("did not work{place} even before the first fault")),
+            State::Unknown if one.requests > 0 => {
+                (Kind::Undecided, format!("was not seen to work as before{place} {moment}"))
+            }
+            State::Unknown => (Kind::Undecided, format!("had no result{place} {moment}")),
+            State::Slow => (Kind::NotRecovered, format!("is still slow{place} {moment}")),
+            State::Failing | State::Unanswered | State::Overloaded => {
+                (Kind::NotRecovered, format!("keeps failing{place} {moment}"))
+            }
+        };
+        let variant = if one.state == State::Slow { Variant::Slow } else { Variant::Request };
+        Some(Finding {
+            variant: Some(variant(subject.clone())),
+            members: Vec::from_iter(one.node.map(|id| run.member(id))),
+            span_s: last.map(|last| (last.healed_s, last.ended_s)),
+            evidence: vec![detail.clone()],
+            unsteady: Some(one.clone()),
+            ..Finding::new(kind, Rule::Steady, format!("{subject} {what}: {detail}"))
+        })
+    });
     findings.collect()
 }
 

@@ -58,12 +58,7 @@ fn name<S: Serializer>(implied: &Option<Implied>, serializer: S) -> Result<S::Ok
     implied.map(Implied::name).serialize(serializer)
 }
 
-/// The number of elections, including those that the same node won again.
-pub fn elections(events: &[Event]) -> Measured {
-    unstalled_elections(events, &Stalls::default())
-}
-
-/// The same, without those that a stall of the machine explains.
+/// The number of elections, including those that the same node won again, without those that a stall explains.
 pub fn unstalled_elections(events: &[Event], stalls: &Stalls) -> Measured {
     let leaders = events.iter().filter(|event| event.event == EventKind::Leader).enumerate();
     // The first leader was elected before the load.

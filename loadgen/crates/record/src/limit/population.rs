@@ -33,7 +33,7 @@ struct Asked {
     answered: Option<Latencies>,
     /// The maximum delay with which one of them was sent, ms.
     latest_ms: f64,
-    /// The waits, each without the delay with which it was sent. Empty by the rules of earlier releases.
+    /// The waits, each without the delay with which it was sent.
     since_sent: Latencies,
     /// The waits, and those that ended in an error with an unknown outcome; `None` if none did.
     with_errors: Option<Latencies>,
@@ -71,17 +71,6 @@ struct Counts {
     errors: u64,
 }
 
-/// How operations that did not succeed are counted.
-#[derive(Debug, Clone, Copy, Default)]
-struct Rules {
-    timeout: Option<Duration>,
-    /// An unknown outcome after a shorter wait is an error, and no timeout. Veil's clients retry until the timeout.
-    error_below: Duration,
-    /// Whether a timeout is an error too. So it is in a load test, where no checker asks for its effect.
-    timeouts_fail: bool,
-    precision: Precision,
-}
-
 /// An [`Asked`] while it is collected.
 struct Waits {
     counts: Counts,
@@ -116,35 +105,20 @@ impl Waits {
     }
 }
 
-impl FromIterator<Operation> for Population {
-    fn from_iter<I: IntoIterator<Item = Operation>>(operations: I) -> Self {
-        Self::of(operations, None, &Stalls::default())
-    }
-}
-
 /// How long an operation counts as having waited, ns, if it timed out. A client gives up a little early if there is no time
 /// for another attempt.
-fn timed_out_ns(operation: &Operation, timeout: Option<Duration>) -> Option<u64> {
+fn timed_out_ns(operation: &Operation, timeout: Duration) -> Option<u64> {
     let wait_ns = operation.wait_ns()?;
-    let timeout_ns = timeout.map(|timeout| timeout.as_nanos() as u64);
+    let timeout_ns = timeout.as_nanos() as u64;
     let is_timeout = match operation.outcome {
         OutcomeKind::Unknown => true,
-        OutcomeKind::Failed => timeout_ns.is_some_and(|timeout_ns| wait_ns >= timeout_ns / 10 * 9),
+        OutcomeKind::Failed => wait_ns >= timeout_ns / 10 * 9,
         OutcomeKind::Ok | OutcomeKind::Shed => false,
     };
-    is_timeout.then(|| wait_ns.max(timeout_ns.unwrap_or(0)))
+    is_timeout.then(|| wait_ns.max(timeout_ns))
 }
 
 impl Population {
-    /// Counts operations that had this timeout, without the time that they spent in `stalls`.
-    pub fn of(
-        operations: impl IntoIterator<Item = Operation>,
-        timeout: Option<Duration>,
-        stalls: &Stalls,
-    ) -> Self {
-        Self::by_rules(operations, Rules { timeout, ..Rules::default() }, stalls)
-    }
-
     /// Counts operations of this scenario, without the time that they spent in `stalls`.
     pub fn of_scenario(
         operations: impl IntoIterator<Item = Operation>,
@@ -153,35 +127,30 @@ impl Population {
         precision: Precision,
     ) -> Self {
         let timeout = scenario.load.timeout;
-        let mut rules = Rules { timeout: Some(timeout), precision, ..Rules::default() };
-        if let Some((convergence, workload)) =
-            scenario.cluster.convergence().zip(scenario.cluster.workload()).filter(|_| stalls.is_strict())
-        {
-            // After the last stage, the second one limits the wait.
-            rules.error_below = timeout.min(convergence) / 10 * 9;
-            rules.timeouts_fail = !ModelSpec::of(workload.model).is_checked();
-        }
-        Self { names: scenario.operation_names(), ..Self::by_rules(operations, rules, stalls) }
-    }
-
-    fn by_rules(operations: impl IntoIterator<Item = Operation>, rules: Rules, stalls: &Stalls) -> Self {
-        let mut population = Self::default();
+        let workload = scenario.cluster.convergence().zip(scenario.cluster.workload());
+        // An unknown outcome after a shorter wait is an error, and no timeout. Veil's clients retry until the timeout. After
+        // the last stage, the time to converge limits the wait.
+        let error_below =
+            workload.map_or(Duration::ZERO, |(convergence, _)| timeout.min(convergence) / 10 * 9);
+        // In a load test, no checker asks for the effect of a timeout, so it is an error too.
+        let timeouts_fail = workload.is_some_and(|(_, workload)| !ModelSpec::of(workload.model).is_checked());
+        let mut population = Self { names: scenario.operation_names(), ..Self::default() };
         let mut kinds: BTreeMap<OperationId, Waits> = BTreeMap::new();
         for operation in operations {
             let is_unknown = operation.outcome == OutcomeKind::Unknown;
-            let is_error = is_unknown
-                && operation.wait_ns().is_some_and(|ns| Duration::from_nanos(ns) < rules.error_below);
+            let is_error =
+                is_unknown && operation.wait_ns().is_some_and(|ns| Duration::from_nanos(ns) < error_below);
             let Some(operation) = stalls.discount(&operation) else {
                 population.stalled += 1;
                 continue;
             };
             let late_ns = operation.send_error_ns().unwrap_or(0);
-            let timed_out_ns = timed_out_ns(&operation, rules.timeout).filter(|_| !is_error);
-            let wait_ns = operation.latency_ns().or(timed_out_ns).filter(|_| stalls.is_strict());
-            let waits = kinds.entry(operation.kind).or_insert_with(|| Waits::new(rules.precision));
+            let timed_out_ns = timed_out_ns(&operation, timeout).filter(|_| !is_error);
+            let wait_ns = operation.latency_ns().or(timed_out_ns);
+            let waits = kinds.entry(operation.kind).or_insert_with(|| Waits::new(precision));
             waits.counts.ended[operation.outcome as usize] += 1;
             waits.counts.errors +=
-                u64::from(is_error || (is_unknown && rules.timeouts_fail && operation.wait_ns().is_some()));
+                u64::from(is_error || (is_unknown && timeouts_fail && operation.wait_ns().is_some()));
             waits.errors.add(operation.wait_ns().filter(|_| is_error));
             waits.latencies.add(operation.latency_ns());
             waits.timeouts.add(timed_out_ns);

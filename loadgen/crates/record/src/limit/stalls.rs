@@ -55,7 +55,7 @@ pub struct Stall {
     pub resource: Resource,
 }
 
-/// What a run has recorded.
+/// What a run has recorded, without its operations.
 #[derive(Debug, Clone, Copy)]
 pub struct Recordings<'a> {
     /// What was to happen.
@@ -68,8 +68,6 @@ pub struct Recordings<'a> {
     pub nodes: &'a [NodeSample],
     /// Faults and heals, in order of time.
     pub events: &'a [Event],
-    /// The operations, in order of their due times.
-    pub operations: &'a [Operation],
     /// When the load ended, s.
     pub end_s: f64,
 }
@@ -97,28 +95,14 @@ pub struct Stalls {
     pauses: Spans,
     /// The same with their backlogs.
     paused: Spans,
-    /// Whether a delay only excuses the operations that it hit. In earlier releases, the longest one excused all.
-    is_strict: bool,
-    /// Whether they may excuse any share of unanswered requests, as in earlier releases.
-    pub excuses_any_loss: bool,
     /// The length of the stages that are no warm-up, and how much of them is excluded, s.
     measured_s: (f64, f64),
 }
 
 impl Stalls {
-    /// Finds the stalls of a run.
-    pub fn of(recordings: Recordings<'_>) -> Self {
-        Self::by_rules(recordings, recordings.operations.into(), false)
-    }
-
-    /// The same for a run that may keep the rules of an earlier release. `operations` replaces those of `recordings`.
-    pub fn by_rules(
-        recordings: Recordings<'_>,
-        operations: Rows<'_, Operation>,
-        has_earlier_rules: bool,
-    ) -> Self {
-        let Recordings { scenario, manifest, machine, nodes, events, end_s, .. } = recordings;
-        let is_strict = !has_earlier_rules;
+    /// Finds the stalls of a run. Its `operations` are in order of their due times.
+    pub fn of(recordings: Recordings<'_>, operations: Rows<'_, Operation>) -> Self {
+        let Recordings { scenario, manifest, machine, nodes, events, end_s } = recordings;
         let of = |metric| machine.iter().filter(move |sample| sample.metric == metric);
         let usual: Distribution = of(MachineMetric::SyncMedianMs).map(|sample| sample.value).collect();
         let slow_ms = MIN_STALL_MS.max(TIMES_USUAL * usual.quantile(0.25).unwrap_or(0.0));
@@ -126,9 +110,8 @@ impl Stalls {
         let is_remote = [Driver::Hosts.name(), Manifest::EXISTING].contains(&manifest.driver.as_str());
         let slow_ms = if is_remote { f64::INFINITY } else { slow_ms };
         let busy = Spans::of(own_load(machine, nodes, manifest));
-        let bursts = |found| Spans::of(if is_strict { found } else { Vec::new() });
-        let flushing = bursts(write_bursts(machine));
-        let computing = bursts(cpu_bursts(machine, nodes, manifest));
+        let flushing = Spans::of(write_bursts(machine));
+        let computing = Spans::of(cpu_bursts(machine, nodes, manifest));
         let is_in_burst = |stall: &Stall| {
             let covers =
                 |own: &Spans| 2.0 * own.overlap_s(stall.from_s, stall.to_s) >= stall.to_s - stall.from_s;
@@ -165,22 +148,20 @@ impl Stalls {
             from_s = to_s;
         }
         let measured = Spans::of(stalls.iter().map(|stall| (stall.from_s, stall.to_s)));
-        let pauses = if is_strict { pauses(operations, machine, &down) } else { Spans::default() };
+        let pauses = pauses(operations, machine, &down);
         let held_up: Vec<Stall> =
             pauses.iter().map(|(from_s, to_s)| Stall { from_s, to_s, resource: Resource::Cpu }).collect();
         Self {
             stalls,
             measured,
             excluded,
-            contention_ns: if is_strict { contention_delay_ns(machine, &contended) } else { i64::MAX },
+            contention_ns: contention_delay_ns(machine, &contended),
             contended,
             doubts_contended: false,
             own: Spans::of(busy.iter().chain(flushing.iter()).chain(computing.iter())),
             flushing,
             pauses,
             paused: with_backlogs(&held_up, operations),
-            is_strict,
-            excuses_any_loss: crate::legacy::is_up_to_0_1_5(manifest),
             measured_s,
         }
     }
@@ -203,15 +184,6 @@ impl Stalls {
     /// The longest time for which the load generator was held up.
     pub fn longest_pause_ms(&self) -> f64 {
         self.pauses.iter().map(|(from_s, to_s)| (to_s - from_s) * 1e3).fold(0.0, f64::max)
-    }
-
-    pub(super) fn is_strict(&self) -> bool {
-        self.is_strict
-    }
-
-    /// No stalls, by the same rules.
-    pub fn cleared(&self) -> Self {
-        Self { is_strict: self.is_strict, ..Self::default() }
     }
 
     /// Whether the machine never stalled, or was not measured.

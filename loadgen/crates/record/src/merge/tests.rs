@@ -170,7 +170,7 @@ fn what_a_killed_generator_left_is_merged_as_far_as_it_goes() {
         fs::write(begun.join(name), "").unwrap();
     }
     let run = part("run");
-    merge(&[whole, cut, begun, never], &run, started()).unwrap();
+    merge(&[whole, cut, begun, never], &run, started(), OperationNames::default()).unwrap();
     let history: Vec<HistoryRecord> =
         HistoryReader::open(&run.join(file::HISTORY)).unwrap().collect::<Result<_, _>>().unwrap();
     assert_eq!(history, [shed(0), shed(1), shed(3)]);

@@ -184,6 +184,7 @@ impl Recording {
             load_s: scenario.load.length().as_secs_f64(),
             complete: interrupted.is_none(),
             interrupted,
+            interruptions,
             history: Some(gathered.history),
             first_request_s: manifest::first_request_s(&folder.join(file::HISTORY), start - *began_at),
             stood_still_s: Some(longest_stall.as_secs_f64()),
@@ -191,7 +192,7 @@ impl Recording {
             ..manifest
         };
         // The manifest is written last, so that a folder with a manifest is complete.
-        Interruption::write(folder, &manifest, interruptions)?;
+        manifest.write(&folder.join(file::MANIFEST))?;
         // It is missing if the journal has failed, and is not read beside a manifest.
         let _ = std::fs::remove_file(folder.join(file::UNFINISHED));
         Ok(())

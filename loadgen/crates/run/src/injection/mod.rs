@@ -68,11 +68,11 @@ pub enum Progress {
 
 /// The injected faults, and the failures.
 #[derive(Debug, Default)]
-pub struct FaultLog {
+pub(crate) struct Injected {
     /// Faults and heals, in order of time.
-    pub events: Vec<Event>,
-    /// Faults that could not be injected or healed, in words.
-    pub failures: Vec<String>,
+    pub(crate) events: Vec<Event>,
+    /// Faults that could not be injected or healed.
+    pub(crate) failures: Vec<Interruption>,
 }
 
 /// The processes into which faults are injected.
@@ -86,33 +86,6 @@ pub struct Targets {
     pub peers: Option<Arc<dyn Cluster>>,
     /// The servers of the database with the log, if the run has started them.
     pub database: Option<Arc<dyn Cluster>>,
-}
-
-/// Injects and heals every fault when it is due after `start`. Faults on one node overlap, unless they exclude each
-/// other. Those that wait until the cluster is healthy are injected one after the other.
-///
-/// When the load is over, active faults are healed at once, so that the cluster can be read back. A fault that was due
-/// just before the end is still injected, unless it waits until the cluster is healthy, or the load was ended early.
-/// Events are sent to `told` as soon as they have happened.
-pub async fn inject_all(
-    faults: &[Fault],
-    seed: u64,
-    targets: &Targets,
-    leadership: watch::Receiver<Leadership>,
-    start: Instant,
-    load: watch::Receiver<Progress>,
-    told: mpsc::UnboundedSender<Event>,
-) -> FaultLog {
-    let injector = Injector::new(targets.clone(), leadership, start, load, told, Recorder::default(), None);
-    let Injected { events, failures } = injector.run(faults, seed).await;
-    FaultLog { events, failures: failures.into_iter().map(|failure| failure.detail).collect() }
-}
-
-/// A [`FaultLog`] with typed failures.
-#[derive(Debug, Default)]
-pub(crate) struct Injected {
-    pub(crate) events: Vec<Event>,
-    pub(crate) failures: Vec<Interruption>,
 }
 
 /// What the faults of a run share.
@@ -202,7 +175,11 @@ impl Injector {
         }
     }
 
-    /// See [`inject_all`].
+    /// Injects and heals every fault when it is due. Faults on one node overlap, unless they exclude each
+    /// other. Those that wait until the cluster is healthy are injected one after the other.
+    ///
+    /// When the load is over, active faults are healed at once, so that the cluster can be read back. A fault that was due
+    /// just before the end is still injected, unless it waits until the cluster is healthy, or the load was ended early.
     pub(crate) async fn run(self, faults: &[Fault], seed: u64) -> Injected {
         let mut following = JoinSet::new();
         if faults.iter().any(|fault| fault.target == Target::Coordinator) {

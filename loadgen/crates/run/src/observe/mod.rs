@@ -79,10 +79,6 @@ impl Observer {
     }
 
     /// Begins to observe nodes of another system, by repeatedly asking them for the leader.
-    pub fn of_states(states: &Arc<dyn NodeStates>, members: &[Member], start: Instant) -> Self {
-        Self::polling(states, members, start, Polling::Fast)
-    }
-
     pub(crate) fn polling(
         states: &Arc<dyn NodeStates>,
         members: &[Member],

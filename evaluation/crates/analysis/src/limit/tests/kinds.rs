@@ -135,6 +135,6 @@ fn a_run_that_ended_early_had_no_time_to_reach_a_count() {
     let mut run = plan(&[]).run();
     limit(&mut run, &["ok >= 5000", "ok < 10"]);
     assert_eq!(report(&run, "ok >=").0, "fail");
-    run.manifest.interrupted = Some("stopped by the user".to_owned());
+    evaluation_synthetic::stop(&mut run);
     assert_eq!([report(&run, "ok >=").0, report(&run, "ok <").0], ["inconclusive", "fail"]);
 }

@@ -79,7 +79,5 @@ fn a_hiccup_only_excuses_the_operations_that_it_delayed() {
         }
         run.scenario.pass.limits = vec![Limit::parse("p50 < 10ms", 1, Default::default()).unwrap()];
         assert_eq!(outcome(&evaluate(&run, &[])[0]), "fail", "{late_ms}");
-        run.has_earlier_rules = true;
-        assert_eq!(outcome(&evaluate(&run, &[])[0]), "inconclusive", "{late_ms}");
     }
 }

@@ -37,18 +37,15 @@ fn a_machine_that_stalls_nearly_always_shows_nothing() {
 
 #[test]
 fn stalls_excuse_unanswered_requests_only_in_a_quarter_of_the_run() {
-    for (until_s, version, expected) in
-        [(6.0, "0.1.6", "pass"), (17.0, "0.1.6", "inconclusive"), (17.0, "0.1.5", "pass")]
-    {
+    for (until_s, expected) in [(6.0, "pass"), (17.0, "inconclusive")] {
         let mut run = plan(&[]).run();
-        run.manifest.version = version.to_owned();
         for operation in
             run.history.operations.iter_mut().filter(|o| (3.1..until_s - 0.1).contains(&o.due_s()))
         {
             operation.outcome = OutcomeKind::Failed;
         }
         stall(&mut run, SyncMs, &[(3.0, until_s)]);
-        assert_eq!(judged(run, "ok_ratio >= 0.99")[1], expected, "until {until_s} s in {version}");
+        assert_eq!(judged(run, "ok_ratio >= 0.99")[1], expected, "until {until_s} s");
     }
 }
 
@@ -204,9 +201,7 @@ fn own_checkpoints_are_no_stalls_but_the_large_files_of_another_program_are() {
         stall(&mut run, SyncMs, &regular());
         always(&mut run, OwnWriteMibS, own);
         flush(&mut run, stalled, otherwise);
-        assert_eq!(judged(run.clone(), P99)[1], expected, "{own}, {stalled}");
-        run.has_earlier_rules = true;
-        assert_eq!(judged(run, P99)[1], "pass");
+        assert_eq!(judged(run, P99)[1], expected, "{own}, {stalled}");
     }
 }
 

@@ -66,18 +66,28 @@ impl StandIns {
         self.leadership.send_replace(Leadership { term: id, leader: Some(leader) });
     }
 
-    async fn inject_all(&self, faults: &[Fault]) -> FaultLog {
+    async fn inject_all(&self, faults: &[Fault]) -> Injected {
         self.run_with_events(faults, mpsc::unbounded_channel().0).await
     }
 
-    async fn run_with_events(&self, faults: &[Fault], told: mpsc::UnboundedSender<Event>) -> FaultLog {
+    async fn run_with_events(&self, faults: &[Fault], told: mpsc::UnboundedSender<Event>) -> Injected {
         let (cluster, leadership) = (self.cluster.clone(), self.leadership.subscribe());
         let targets = Targets { nodes: cluster, workers: 0, peers: None, database: None };
-        inject_all(faults, 1, &targets, leadership, Instant::now(), self.load.subscribe(), told).await
+        Injector::new(
+            targets,
+            leadership,
+            Instant::now(),
+            self.load.subscribe(),
+            told,
+            Recorder::default(),
+            None,
+        )
+        .run(faults, 1)
+        .await
     }
 
     /// Injects these faults, and ends the load when this many nodes were affected.
-    async fn run_until(&self, faults: &[Fault], affected: usize) -> FaultLog {
+    async fn run_until(&self, faults: &[Fault], affected: usize) -> Injected {
         let (told, mut events) = mpsc::unbounded_channel::<Event>();
         let ending = async {
             let mut seen = 0;
@@ -103,7 +113,7 @@ fn kill(target: Target, at_ms: u64, heal: Duration) -> Fault {
     }
 }
 
-fn nodes_of(log: &FaultLog, kind: EventKind) -> Vec<NodeId> {
+fn nodes_of(log: &Injected, kind: EventKind) -> Vec<NodeId> {
     let mut nodes: Vec<_> = log.events.iter().filter(|e| e.event == kind).map(|e| e.node).collect();
     nodes.sort_unstable();
     nodes
@@ -170,7 +180,7 @@ async fn a_fault_that_is_active_is_healed_at_once_when_the_load_is_over() {
 }
 
 /// The fault and node of each injection, in order.
-fn injected(log: &FaultLog) -> Vec<(usize, NodeId)> {
+fn injected(log: &Injected) -> Vec<(usize, NodeId)> {
     let faults = log.events.iter().filter(|event| event.event == EventKind::Fault);
     faults.filter_map(|event| Some((event.fault?, event.node))).collect()
 }
@@ -209,7 +219,7 @@ async fn a_fault_that_waits_until_the_load_is_over_says_why() {
     ];
     let log = stage.run_until(&faults, 2).await;
     assert_eq!(log.failures.len(), 1, "{log:?}");
-    assert!(log.failures[0].contains("another fault blocked it (target: n1)"), "{log:?}");
+    assert!(log.failures[0].detail.contains("another fault blocked it (target: n1)"), "{log:?}");
 }
 
 #[tokio::test]

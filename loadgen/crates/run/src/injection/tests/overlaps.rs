@@ -135,9 +135,9 @@ async fn calls(schedule: &str) -> String {
     let (_leads, leadership) =
         watch::channel(Leadership { term: 1, leader: Some(cluster.members[0].clone()) });
     let (_runs, load) = watch::channel(Progress::Running);
-    let injecting =
-        inject_all(&faults, 1, &targets, leadership, cluster.start, load, mpsc::unbounded_channel().0);
-    let log = timeout(HOUR, injecting).await.expect(schedule);
+    let told = mpsc::unbounded_channel().0;
+    let injector = Injector::new(targets, leadership, cluster.start, load, told, Recorder::default(), None);
+    let log = timeout(HOUR, injector.run(&faults, 1)).await.expect(schedule);
     assert!(log.failures.is_empty() && injected(&log).len() >= faults.len(), "{schedule}: {log:?}");
     assert_eq!(nodes_of(&log, EventKind::Fault), nodes_of(&log, EventKind::Heal), "{schedule}");
     cluster.calls.lock().join(" ")
