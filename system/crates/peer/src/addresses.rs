@@ -101,6 +101,11 @@ pub fn of_one(announced: &str) -> (Option<&str>, &str) {
     }
 }
 
+/// The addresses in a list at which a peer listens. One with a scheme, `SCHEME:ID@HOST:PORT`, names a relay instead.
+pub(crate) fn dialable(announced: &str) -> impl Iterator<Item = &str> {
+    announced.split(',').filter(|address| !of_one(address).0.is_some_and(|name| name.contains(':')))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,9 +43,6 @@ pub enum PeerError {
         /// What the system reports.
         reason: String,
     },
-    /// There is no endpoint for peers behind routers.
-    #[error("cannot use iroh")]
-    Iroh(#[source] io::Error),
     /// A part of the program has failed.
     #[error("the peer is broken: {reason}")]
     Broken {

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs, io,
+    fs,
     net::IpAddr,
     path::{Path, PathBuf, absolute},
     pin::pin,
@@ -21,10 +21,7 @@ use veil_directory::Refusal;
 use veil_env::{
     FileError,
     files::secret::{self, PUBLIC},
-    network::{
-        Listener, Network, Tcp,
-        iroh::{IrohListener, Relay},
-    },
+    network::{Network, Tcp},
     system_clock,
 };
 use veil_types::{GroupName, ImageId, UserName};
@@ -81,8 +78,6 @@ pub struct Settings {
     pub keep_for_groups: BTreeSet<GroupName>,
     /// Whether to find other peers on the local network, and be found there.
     pub lan: bool,
-    /// Whether peers behind routers reach it through iroh, and the relay that helps them.
-    pub iroh: Option<Relay>,
     /// The folder whose new photos are sealed.
     pub watch: Option<WatchRule>,
 }
@@ -206,22 +201,14 @@ async fn run_session(
     downloads.reversal = Some(Arc::new(Reversal::new(me, network.clone(), Some(own_address.clone()))));
     downloads.quota =
         Some(Arc::new(Quota::new(options.quota.unwrap_or(DEFAULT_QUOTA), live_library.clone())));
-    let iroh = match &settings.iroh {
-        Some(relay) => Some(open_iroh(&listening, relay).await.map_err(PeerError::Iroh)?),
-        None => None,
-    };
-    let (told, at, through_iroh) = (settings.address, listening.clone(), iroh.clone());
+    let (told, at) = (settings.address, listening.clone());
     let address = move |own: &[IpAddr]| {
-        let mut all = told.clone().or_else(|| addresses::announced(&at, own))?;
-        if let Some(more) = through_iroh.as_ref().and_then(|iroh| iroh.address(own)) {
-            all = format!("{all},{more}");
-        }
+        let all = told.clone().or_else(|| addresses::announced(&at, own))?;
         announcing.send_if_modified(|known| std::mem::replace(known, all.clone()) != all);
         Some(all)
     };
     let (connected, called_back) = mpsc::channel(1);
-    let mut listeners = vec![listener, Box::new(CalledBack(called_back))];
-    listeners.extend(iroh.clone().map(|iroh| Box::new(iroh) as Box<dyn Listener>));
+    let listeners = vec![listener, Box::new(CalledBack(called_back))];
     let (user, folder, images) = (me.user.clone(), library.folder().to_owned(), live_library.len());
     let say = on_event.clone();
     let on_announced = move |address: String| {
@@ -279,15 +266,7 @@ async fn run_session(
         // If this fails, the cluster notices after a few seconds.
         let _ = online.leave().timeout(FAREWELL).await;
     }
-    if let Some(iroh) = iroh {
-        iroh.close().await;
-    }
     ended
-}
-
-/// Opens an endpoint at the UDP port with the number of the TCP port.
-async fn open_iroh(listening: &str, relay: &Relay) -> io::Result<IrohListener> {
-    IrohListener::open(listening.parse().map_err(io::Error::other)?, relay).await
 }
 
 /// The key that verifies the cluster's signatures. It is remembered, so that a peer can also start while the cluster is

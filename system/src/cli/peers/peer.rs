@@ -10,10 +10,7 @@ use veil_client::ClientError;
 use veil_directory::{MAX_GRANTS, MAX_GROUP_GRANTS, Refusal};
 use veil_env::{
     files::interrupt::shutdown_signal,
-    network::{
-        address::{AddressList, NoAddress},
-        iroh::Relay,
-    },
+    network::address::{AddressList, NoAddress},
     os_error::with_causes,
 };
 use veil_page::{News, PageAddress};
@@ -57,15 +54,6 @@ pub(crate) struct PeerArgs {
     /// that a peer is here. Only those who know your public key and the cluster's can tell that it is yours.
     #[arg(long)]
     lan: bool,
-    /// Use iroh for NAT traversal, so that peers can reach you behind a router. Without --iroh-relay, this uses
-    /// iroh's public relays. They see your address, which addresses connect to you, and how much is sent, but not
-    /// what.
-    #[arg(long, hide = cfg!(not(feature = "iroh")))]
-    iroh: bool,
-    /// The relay for --iroh: the URL of your own, such as https://relay.example.org, or none. Without a relay, others
-    /// have to reach your UDP port.
-    #[arg(long, value_name = "URL", requires = "iroh", hide = cfg!(not(feature = "iroh")))]
-    iroh_relay: Option<Relay>,
     /// Whose images to download automatically.
     #[arg(long, value_enum, default_value_t, value_name = "WHOM")]
     accept: Whom,
@@ -188,15 +176,8 @@ fn watch_rule(folder: PathBuf, to: Vec<ToWhom>) -> anyhow::Result<WatchRule> {
 
 pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let accept = args.accept();
-    let PeerArgs { folder, listen, address, limit, lan, iroh, iroh_relay, keep_for, .. } = args;
+    let PeerArgs { folder, listen, address, limit, lan, keep_for, .. } = args;
     let PeerArgs { watch, watch_for, watch_thumbnail, watch_strip_metadata, who, .. } = args;
-    let iroh = iroh.then(|| iroh_relay.unwrap_or_default());
-    let told = address.as_ref().map_or(0, |addresses| addresses.as_slice().len());
-    anyhow::ensure!(
-        iroh.is_none() || told < MAX_ADDRESSES,
-        "--address: {told} addresses, the limit is {} beside that of --iroh",
-        MAX_ADDRESSES - 1
-    );
     let watch = watch.map(|folder| watch_rule(folder, watch_for)).transpose()?.map(|rule| WatchRule {
         shows_thumbnails: watch_thumbnail,
         removal: removal(watch_strip_metadata, args.watch_keep_location),
@@ -206,7 +187,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
-        Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
+        Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, watch };
     keep(me, settings, args.quota, &who, |_| {}).await
 }
 

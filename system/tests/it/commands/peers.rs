@@ -25,8 +25,6 @@ mod restoring;
 mod sending;
 mod several;
 mod slow_link;
-#[cfg(feature = "iroh")]
-mod through_iroh;
 mod undelivered;
 mod watched_folder;
 

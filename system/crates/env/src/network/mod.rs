@@ -2,7 +2,6 @@
 //! tests can run whole clusters in one process over in-memory pipes.
 
 pub mod address;
-pub mod iroh;
 pub mod loopback;
 mod pipes;
 mod tcp;
@@ -19,7 +18,7 @@ use tokio::{
 use self::address::NoAddress;
 pub use self::{
     pipes::Pipes,
-    tcp::{Tcp, bind, first_of, first_with_head_start},
+    tcp::{Tcp, bind, first_of},
 };
 
 /// A bidirectional byte stream.

@@ -102,18 +102,6 @@ pub async fn first_of<A, T, E: From<io::Error>, F: Future<Output = Result<T, E>>
     addresses: Vec<A>,
     connect: impl Fn(A) -> F,
 ) -> Result<T, E> {
-    first_with_head_start(STAGGER, addresses, connect).await
-}
-
-/// Like [`first_of`], with another time before the next address is tried as well.
-///
-/// # Errors
-/// The last error, if all fail.
-pub async fn first_with_head_start<A, T, E: From<io::Error>, F: Future<Output = Result<T, E>>>(
-    head_start: Duration,
-    addresses: Vec<A>,
-    connect: impl Fn(A) -> F,
-) -> Result<T, E> {
     let (mut addresses, mut connecting) = (addresses.into_iter(), FuturesUnordered::new());
     let mut failure = E::from(io::ErrorKind::NotFound.into());
     loop {
@@ -124,7 +112,7 @@ pub async fn first_with_head_start<A, T, E: From<io::Error>, F: Future<Output = 
                 Some(Err(error)) => failure = error,
                 None => return Err(failure),
             },
-            () = tokio::time::sleep(head_start), if addresses.len() > 0 => {}
+            () = tokio::time::sleep(STAGGER), if addresses.len() > 0 => {}
         }
     }
 }

@@ -161,7 +161,7 @@ fn what_is_no_address_or_too_much_is_refused() {
         let refused = presence.announce(session(1), user("anna"), (bad.to_owned(), vec![]), 1, None, SECOND);
         assert!(matches!(refused, Err(PresenceError::BadAddress { .. })), "{bad}: {refused:?}");
     }
-    // The address of an iroh endpoint with a relay.
+    // A peer of 0.1.6 may announce a relay.
     let more = format!("h:1,iroh:{}@relay.example.org.:443", "3b".repeat(32));
     presence.announce(session(1), user("anna"), (more, vec![]), 1, None, SECOND).unwrap();
     let eight = ["h:1"; MAX_ADDRESSES].join(",");

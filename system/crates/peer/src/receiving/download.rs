@@ -24,7 +24,7 @@ use veil_crypto::{
     seal::Ticket,
 };
 use veil_env::{
-    network::{Network, first_of, first_with_head_start, iroh},
+    network::{Network, first_of},
     os_error::with_causes,
 };
 use veil_types::{ImageId, UserName};
@@ -38,7 +38,7 @@ use super::{
 };
 use crate::{
     DownloadError, Event, Library, OnEvent,
-    addresses::of_one,
+    addresses::{dialable, of_one},
     bans::{BAN, Bans},
     lan::Lan,
     live_library::{off_thread, rested},
@@ -51,7 +51,7 @@ use crate::{
 
 /// How long a peer may take to accept a connection, and then, without the measured round trips, to be ready to send.
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long a peer may take to answer directly before it is looked for through iroh as well, or asked to call back.
+/// How long a peer may take to answer directly before it is asked to call back.
 const HEAD_START: Duration = Duration::from_secs(1);
 
 /// What is needed to fetch images for a user.
@@ -393,12 +393,9 @@ async fn reach(
     is_underway: &AtomicBool,
 ) -> Result<(Connection, String), SourceError> {
     let connect = move |address: String| async move {
-        let (name, dialling) = match of_one(&address) {
-            _ if address.starts_with(iroh::SCHEME) => (None, iroh::dial(&address).boxed()),
-            (name, listener) => (name, network.dial(listener)),
-        };
+        let (name, listener) = of_one(&address);
         let began = Instant::now();
-        let stream = timeout(CONNECT, dialling).await.map_err(|_| SourceError::Silent(CONNECT))??;
+        let stream = timeout(CONNECT, network.dial(listener)).await.map_err(|_| SourceError::Silent(CONNECT))??;
         is_underway.store(true, Ordering::Relaxed);
         // One round trip for TLS, and one for the hello.
         let limit = CONNECT + 2 * RoundTrip::after(None, began.elapsed()).bound();
@@ -407,17 +404,8 @@ async fn reach(
         let connection = timeout(limit, greeting).await.map_err(|_| SourceError::Silent(limit))??;
         Ok((connection, address))
     };
-    let addresses = holder.address.split(',').map(str::to_owned);
-    let (through_iroh, direct): (Vec<_>, Vec<_>) =
-        addresses.partition(|address| address.starts_with(iroh::SCHEME));
-    let mut ways = vec![direct];
-    // If one of the two ways has no addresses, skip it, because its error would hide that of the other one.
-    if cfg!(feature = "iroh") && !through_iroh.is_empty() {
-        is_underway.store(true, Ordering::Relaxed);
-        ways.push(through_iroh);
-    }
     // In another network, the same address may belong to somebody else. So the first peer with the right key counts.
-    first_with_head_start(HEAD_START, ways, |way| first_of(way, connect)).await
+    first_of(dialable(&holder.address).map(str::to_owned).collect(), connect).await
 }
 
 /// Another user's peer.
@@ -588,5 +576,15 @@ mod tests {
             let (_, reached) = reach(&network, &ben, &holder, &false.into()).await.unwrap();
             assert_eq!(reached, "anna:1");
         }
+    }
+
+    #[tokio::test]
+    async fn a_relay_is_not_taken_for_the_peer() {
+        let ((network, key), ben) = (anna().await, KeyPair::from_seed([2; 32]));
+        let address = "iroh:7@anna:1".to_owned();
+        let holder = Holder { user: "anna".parse().unwrap(), key, address, offers: true };
+        let is_underway = AtomicBool::new(false);
+        assert!(reach(&network, &ben, &holder, &is_underway).await.is_err());
+        assert!(!is_underway.into_inner(), "the callback would be delayed");
     }
 }

@@ -10,7 +10,7 @@ use tokio::{
 };
 use veil_client::ClientError;
 use veil_crypto::identity::{KeyPair, PublicKey};
-use veil_env::network::{Network, Opening, iroh};
+use veil_env::network::{Network, Opening};
 use veil_types::ImageId;
 use veil_user::LoggedIn;
 use veil_wire::{
@@ -20,7 +20,7 @@ use veil_wire::{
 };
 
 use crate::{
-    addresses::{LIMITS, announced, listen, listen_at, own_addresses},
+    addresses::{LIMITS, announced, dialable, listen, listen_at, own_addresses},
     callback::{self, Expected},
     transfer::{Connection, connect},
 };
@@ -108,8 +108,7 @@ impl Reversal {
             lists.extend(peers.into_iter().map(|peer| peer.address));
             lists.push(self.listener.get_or_try_init(|| self.listen()).await?.0.clone());
         }
-        let all = lists.iter().flat_map(|list| list.split(','));
-        let direct = all.filter(|address| !address.starts_with(iroh::SCHEME));
+        let direct = lists.iter().flat_map(|list| dialable(list));
         Ok(direct.take(MAX_ADDRESSES).collect::<Vec<_>>().join(","))
     }
 

@@ -4,8 +4,6 @@ mod bad_peers;
 mod interruptions;
 mod serving;
 mod sources;
-#[cfg(feature = "iroh")]
-mod through_iroh;
 
 use std::{
     fs,
