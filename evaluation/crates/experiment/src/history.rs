@@ -113,7 +113,7 @@ struct Table {
 impl Table {
     /// Reads a table, which an editor or a spreadsheet may have saved.
     fn read(bytes: &[u8]) -> Result<Self, String> {
-        let decoded = veil_types::text::decode(bytes).map_err(|error| error.to_string())?;
+        let decoded = veil_types::text::decode_lines(bytes).map_err(|error| error.to_string())?;
         let text: String = decoded.trim_end().lines().flat_map(|line| [line, "\n"]).collect();
         let mut reader = csv::Reader::from_reader(text.as_bytes());
         let head: Vec<String> =

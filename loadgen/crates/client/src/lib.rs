@@ -328,11 +328,6 @@ impl CustomClient {
         Some(http)
     }
 
-    /// What the user should know about the files that it has read.
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.http().into_iter().flat_map(|http| http.warnings())
-    }
-
     /// Asks the node with this index, for the run itself.
     pub async fn ask(&self, node: usize, op: &Op, deadline: Instant) -> Answered {
         self.ask_as(Turn::default(), node, op, deadline).await

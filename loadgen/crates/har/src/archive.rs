@@ -69,13 +69,7 @@ impl Archive {
         if bytes.starts_with(b"PK") || bytes.starts_with(b"\x1f\x8b") {
             return Err(HarError::Compressed);
         }
-        // Decoding makes copies, which a large file has no room for.
-        let json = match str::from_utf8(bytes) {
-            Ok(json) if !bytes.iter().take(2).any(|byte| *byte == 0) => {
-                Cow::Borrowed(json.trim_start_matches('\u{feff}').trim_end_matches(['\u{1a}', '\0']))
-            }
-            _ => Cow::Owned(veil_types::text::decode(bytes)?),
-        };
+        let json = veil_types::text::decode(bytes)?;
         let file: File = serde_json::from_str(&json).map_err(HarError::Malformed)?;
         let (mut left_out, mut changed, mut timed) = (BTreeMap::new(), Vec::new(), Vec::new());
         for raw in file.log.entries {

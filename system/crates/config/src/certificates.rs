@@ -141,7 +141,7 @@ impl Pair {
     fn certificate(&self, files: &TlsFiles) -> Result<Certificate, TlsFileError> {
         Certificate::from_pem(&self.certificate, &self.key).map_err(|source| {
             let path = match source {
-                TlsError::Key | TlsError::Mismatch => &files.key,
+                TlsError::Key | TlsError::KeyText(_) | TlsError::Mismatch => &files.key,
                 _ => &files.certificate,
             };
             TlsFileError::Content { path: path.clone(), source }

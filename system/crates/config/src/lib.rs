@@ -194,7 +194,7 @@ impl NodeConfig {
     /// If the file cannot be read, or contains something else.
     pub fn cluster_keys(&self) -> Result<ClusterKeys, ConfigError> {
         let path = &self.cluster_key;
-        let text = text::read_ascii(path, FILE_LIMIT)
+        let text = text::read_lines(path, FILE_LIMIT)
             .map_err(|source| ConfigError::NoClusterKey { path: path.clone(), source })?;
         ClusterKeys::from_text(&text)
             .map_err(|source| ConfigError::BadClusterKey { path: path.clone(), source })

@@ -40,7 +40,7 @@ pub(crate) fn read_sealed(path: &Path, timeout: Duration) -> anyhow::Result<Vec<
 /// Reads the first line of a file with a password or passphrase.
 pub(crate) fn read_secret(path: &Path) -> anyhow::Result<String> {
     let bytes = read_file(path, SECRET_LIMIT)?;
-    let decoded = text::decode(&bytes).with_context(|| shown(path));
+    let decoded = text::decode_lines(&bytes).with_context(|| shown(path));
     // Releases before 0.1.2 derived keys from the line as it is, even with a byte order mark.
     let raw = str::from_utf8(&bytes).ok().filter(|raw| !raw.contains('\0')).map(str::to_owned);
     let line = raw.map_or(decoded, Ok)?.lines().next().unwrap_or_default().to_owned();

@@ -11,7 +11,7 @@ use std::{
 use anyhow::Context;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{AuthorityPem, ClusterKeys, Issued};
-use veil_env::files::{secret, text::read_toml};
+use veil_env::files::{secret, text::{read_pem, read_toml}};
 use veil_types::{Member, NodeId, text};
 use veil_wire::tls::Certificate;
 
@@ -100,7 +100,7 @@ impl<'a> Handout<'a> {
     }
 
     pub(super) fn authority(&self) -> anyhow::Result<AuthorityPem> {
-        let [key, certificate] = [AUTHORITY_KEY, AUTHORITY].map(|file| read(&self.0.join(file)));
+        let [key, certificate] = [AUTHORITY_KEY, AUTHORITY].map(|file| self.0.join(file)).map(|path| read_pem(&path, LIMIT).with_context(|| shown(&path)));
         Ok(AuthorityPem { certificate: certificate?, key: key? })
     }
 
@@ -164,6 +164,7 @@ impl<'a> Handout<'a> {
 
     /// Fails unless every node and the operator trust this authority, because they would reject its certificates.
     pub(super) fn ensure_trusted(&self, authority: &str) -> anyhow::Result<()> {
+        let unwrapped = |pem: &str| String::from_iter(pem.split_whitespace());
         let nodes = self.nodes()?.into_iter().map(|id| (self.node(id), CERTIFICATE));
         for (folder, certificate) in nodes.chain([(self.operator(), OPERATOR_CERTIFICATE)]) {
             // A certificate is followed by that of its authority.
@@ -173,7 +174,7 @@ impl<'a> Handout<'a> {
                 continue;
             };
             anyhow::ensure!(
-                text::decode_pem(read(&path)?.as_bytes()).contains(authority),
+                unwrapped(&read(&path)?).contains(&unwrapped(authority)),
                 "{} is from a different CA than {}, whose certificates would be rejected: nothing was changed. Restore this \
                  cluster's {AUTHORITY} and {AUTHORITY_KEY}",
                 shown(&path),
@@ -282,5 +283,5 @@ fn taken(path: &Path) -> anyhow::Error {
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
-    Ok(text::decode_lossy(&read_file(path, LIMIT)?))
+    text::decode_lines(&read_file(path, LIMIT)?).with_context(|| shown(path))
 }

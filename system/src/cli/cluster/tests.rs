@@ -211,7 +211,7 @@ fn the_files_of_a_node_may_come_from_any_editor() {
     let clean = config(folder.path(), 1);
     for name in ["node.toml", "node.pem", "node.key", "ca.pem", "cluster.key"] {
         let path = folder.path().join("n1").join(name);
-        let text = fs::read_to_string(&path).unwrap().replace('\n', "\r\n").replace('"', "\u{201d}");
+        let text = fs::read_to_string(&path).unwrap().replace('\n', "\r\n");
         let saved = format!("\u{feff}{}", text.trim_end());
         fs::write(path, saved.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
     }

@@ -13,7 +13,7 @@ fn secrets_are_the_same_from_any_editor_and_variables_are_named() {
     fs::write(scene.at("latin.txt"), b"un caf\xe9 noir").unwrap();
     scene.done(["register", "cy", "--password-file", "windows.txt"]);
     scene.done(["login", "Cy", "--password-file", "mac.txt"]);
-    scene.refused(["login", "cy", "--password-file", "latin.txt"], "latin.txt: line 1 is not UTF-8");
+    scene.refused(["login", "cy", "--password-file", "latin.txt"], "latin.txt: line 1, column 7: not UTF-8");
 
     let leader = |name, value| Ended::of(scene.veil(["leader"]).env(name, value).output().unwrap());
     for off in ["false", "0", "No\r"] {

@@ -2,7 +2,7 @@
 
 mod syntax;
 
-use std::io::{self, Read};
+use std::{borrow::Cow, io::{self, Read}};
 
 use serde_json::{Map, Value};
 
@@ -54,32 +54,28 @@ pub enum ReadError {
     },
 }
 
-/// Reads a Jepsen log, or maps in EDN or JSON: one after the other, or all in one list. The encoding is UTF-8 or UTF-16.
-/// Entries of the nemesis are left out.
+/// Reads a Jepsen log, or maps in EDN or JSON: one after the other, or all in one list. The encoding is UTF-8, or
+/// UTF-16 with a byte order mark. Entries of the nemesis are left out.
 pub fn read(input: impl Read) -> Result<History, ReadError> {
     let mut bytes = Vec::new();
     if input.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(ReadError::TooLarge);
     }
-    let text = decode(bytes);
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &*decode(&bytes)?;
     let mut history = History::default();
     if is_log(text) { read_log(text, &mut history) } else { read_maps(text, &mut history) }?;
     Ok(history)
 }
 
-/// Invalid bytes are replaced: the messages in a log may have any encoding.
-fn decode(bytes: Vec<u8>) -> String {
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
-        _ => {
-            return String::from_utf8(bytes)
-                .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into());
-        }
-    };
-    let units = bytes.as_chunks().0.iter().map(|pair| unit(*pair));
-    char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
+/// Invalid bytes are refused, because replacing them could make different values equal.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, ReadError> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // UTF-16 without a mark can be valid UTF-8.
+    let zero = text.bytes().take(2).position(|byte| byte == 0);
+    let Some(at) = zero.or_else(|| is_malformed.then(|| text.find(char::REPLACEMENT_CHARACTER))?) else { return Ok(text) };
+    let column = 1 + text[..at].chars().rev().take_while(|c| *c != '\n').count();
+    let problem = format!("column {column} is neither UTF-8, nor UTF-16 with a byte order mark; save the file as UTF-8");
+    Err(ReadError::Syntax { line: 1 + text[..at].matches('\n').count() as u32, problem })
 }
 
 fn is_log(text: &str) -> bool {

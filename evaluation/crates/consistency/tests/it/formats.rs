@@ -44,7 +44,6 @@ fn every_format_is_read_in_every_encoding() {
         let wide = [
             utf16(&windows, u16::to_le_bytes),
             utf16(&windows, u16::to_be_bytes),
-            utf16(file, u16::to_le_bytes),
         ];
         for bytes in [file.into(), windows.into_bytes()].into_iter().chain(wide) {
             let analysis = judge_file(&bytes, Model::CasRegister);
@@ -54,6 +53,14 @@ fn every_format_is_read_in_every_encoding() {
     assert!(
         judge_file(FILES[5].as_bytes(), Model::CasRegister).anomalies[0].operations[0].text.contains('😀')
     );
+}
+
+#[test]
+fn another_encoding_is_refused_with_its_place() {
+    for (bytes, place) in [(&b"{}\n\"caf\xe9\""[..], "line 2: column 5"), (b"{\0}\0", "line 1: column 2")] {
+        let refused = read(bytes).unwrap_err().to_string();
+        assert!(refused.starts_with(&format!("{place} is neither UTF-8")), "{refused}");
+    }
 }
 
 #[test]

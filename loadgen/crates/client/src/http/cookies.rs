@@ -73,7 +73,6 @@ impl Jar {
     /// Reads what `curl -c` or `curl -D` writes. Headers count as coming from `host`.
     pub(super) fn parse(text: &str, host: &str) -> Result<Self, String> {
         let mut jar = Self::default();
-        let text = text.trim_start_matches('\u{feff}');
         for (index, line) in text.lines().enumerate() {
             let line = line.trim_start();
             let line = line.strip_prefix("#HttpOnly_").unwrap_or(line);

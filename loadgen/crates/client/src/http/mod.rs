@@ -239,12 +239,6 @@ impl Http {
         })
     }
 
-    /// What the user should know about the files that were read.
-    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        let legacy = self.tables.iter().filter(|(_, rows, ..)| rows.is_legacy);
-        legacy.map(|(name, ..)| format!("client.data.{name} is not UTF-8, and is read as Windows-1252"))
-    }
-
     /// Opens a connection to each port of a node, and keeps it for the first request.
     pub(super) async fn connect(&self, node: usize) -> Result<(), String> {
         for origin in self.nodes[node].origins.values() {
@@ -379,7 +373,8 @@ fn jars(
     let client = &custom.client;
     let mut initial = Jar::default();
     if let Some((file, host)) = client.http.cookie_file.as_ref().zip(nodes.first()) {
-        let parsed = Jar::parse(&veil_types::text::decode_lossy(&read(KEY, &custom.folder, file)?), host);
+        let text = veil_types::text::decode_lines(&read(KEY, &custom.folder, file)?);
+        let parsed = text.map_err(|error| error.to_string()).and_then(|text| Jar::parse(&text, host));
         initial = parsed.map_err(|reason| ClientError::file(KEY, file, reason))?;
     }
     let mut headers = plans.values().flat_map(|plan| &plan.request.headers);

@@ -1,29 +1,26 @@
-//! Reads a response as a browser does: in its charset, and with links that are relative to it. No I/O.
+//! Reads a response in the charset that it declares, and with links that are relative to it. No I/O.
 
 use std::borrow::Cow;
 
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8};
 use loadgen_scenario::template::css;
 use url::Url;
 
 /// A page names its charset within so many bytes.
 const HEAD: usize = 1024;
 
-/// The text of a body with this content type, which is in lower case.
+/// The text of a body with this content type, which is in lower case. One that declares no charset is UTF-8.
 pub(super) fn decode<'a>(body: &'a [u8], content_type: &str) -> Cow<'a, str> {
     let charset = |text: &str| {
         let value = text.split_once("charset")?.1.trim_start_matches([' ', '=', '"', '\'']);
         Encoding::for_label(value.split([' ', ';', '"', '\'', '/', '>']).next()?.as_bytes())
     };
-    let (is_html, is_utf8) = (content_type.contains("html"), || str::from_utf8(body).is_ok());
     let own = || {
         let head = String::from_utf8_lossy(&body[..body.len().min(HEAD)]).to_ascii_lowercase();
         let named = head.split("<meta").skip(1).find_map(|tag| charset(tag.split('>').next()?));
-        named.map_or(if is_utf8() { UTF_8 } else { WINDOWS_1252 }, Encoding::output_encoding)
+        named.map(Encoding::output_encoding)
     };
-    // Servers label JSON with their default charset.
-    let named = charset(content_type).filter(|_| !(content_type.contains("json") && is_utf8()));
-    named.or_else(|| is_html.then(own)).unwrap_or(UTF_8).decode(body).0
+    charset(content_type).or_else(|| content_type.contains("html").then(own)?).unwrap_or(UTF_8).decode(body).0
 }
 
 /// What the links of the page at this URL are relative to.
@@ -47,12 +44,13 @@ mod tests {
         for (body, content_type) in [
             (&b"\xa4"[..], "text/plain; charset=\"iso-8859-15\""),
             (b"<META CHARSET=latin-9x><meta content='text/html; charset=iso-8859-15'>\xa4", "text/html"),
-            (b"\x80", "text/html"),
+            ("€".as_bytes(), "text/html"),
             (b"\xff\xfe\xac\x20", "text/html; charset=utf-8"),
-            ("€".as_bytes(), "application/json; charset=iso-8859-1"),
+            (b"\xa4", "application/json; charset=iso-8859-15"),
         ] {
             assert!(decode(body, content_type).ends_with('€'), "{content_type}");
         }
+        assert_eq!(decode(b"\x80", "text/html"), "\u{fffd}", "no charset is guessed");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The rows of a CSV file, as spreadsheets save it. No I/O.
 
-use std::{borrow::Cow, cmp::Reverse};
+use std::cmp::Reverse;
 
 use csv::{ReaderBuilder, StringRecord, Trim};
 use serde_json::Value;
@@ -21,8 +21,6 @@ pub(super) struct Rows {
     cells: Vec<u8>,
     /// Where each row begins.
     starts: Vec<u32>,
-    /// Whether the file is not Unicode, so that its encoding is a guess.
-    pub(super) is_legacy: bool,
 }
 
 impl Rows {
@@ -31,19 +29,7 @@ impl Rows {
         if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
             return Err("it is a workbook; save it as CSV".to_owned());
         }
-        let decoded = match str::from_utf8(bytes) {
-            // A large file is not copied.
-            Ok(text) if !text.contains(['\0', '\u{1a}']) => {
-                Ok(Cow::Borrowed(text.trim_start_matches('\u{feff}')))
-            }
-            _ => decode(bytes).map(Cow::Owned),
-        };
-        let is_legacy = decoded.is_err();
-        let text = match decoded {
-            Ok(text) => text,
-            Err(error) if bytes.contains(&0) => return Err(error.to_string()),
-            Err(_) => encoding_rs::WINDOWS_1252.decode(bytes).0,
-        };
+        let text = decode(bytes).map_err(|error| error.to_string())?;
         let layouts = DELIMITERS.into_iter().filter_map(|delimiter| Layout::find(&text, delimiter, used));
         let Some(layout) = layouts.min_by_key(|layout| (layout.ragged, Reverse(layout.header.len()))) else {
             return Err(match text.lines().find(|line| !line.trim().is_empty()) {
@@ -98,7 +84,7 @@ impl Rows {
                 _ => return Err(format!("{} columns are called {name}", indexes.len())),
             }
         }
-        Ok(Self { columns, cells, starts, is_legacy })
+        Ok(Self { columns, cells, starts })
     }
 
     /// The row with this number, from the names of the columns to texts. After the last row comes the first.
@@ -209,7 +195,6 @@ mod tests {
             "sep=;\nname;pin;;\nZoë;007;;\nBo, Jr.;1;;\n".as_bytes(),
             "Our users;\n\nname;pin\nZoë;007\nBo, Jr.;1\n".as_bytes(),
             "name | pin\nZoë | 007\nBo, Jr. | 1\n".as_bytes(),
-            b"name;pin\r\nZo\xeb;007\r\nBo, Jr.;1\r\n",
             &utf16,
         ] {
             for used in [&[][..], &["name", "pin"]] {
@@ -242,6 +227,7 @@ mod tests {
             (b"name,pin\n\"a,1\n\"b\",2\n", "quote in line 2 is not closed"),
             (b"name,Name\na,b\n", "2 columns are called name"),
             (b"PK\x03\x04", "workbook"),
+            (b"name;pin\r\nZo\xeb;007\r\n", "line 2, column 3: not UTF-8"),
         ] {
             let error = Rows::parse(bytes, &["name"]).unwrap_err();
             assert!(error.contains(why), "{error}");

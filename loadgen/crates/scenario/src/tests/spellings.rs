@@ -74,9 +74,12 @@ fn limits_are_read_as_other_tools_write_them() {
 fn a_file_may_come_from_any_editor_and_name_the_home_folder() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.toml");
-    let saved = format!("\u{feff}{}", CLEAN.replace('\n', "\r\n").replace('"', "\u{201c}"));
+    let saved = format!("\u{feff}{}", CLEAN.replace('\n', "\r\n"));
     fs::write(&path, saved.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
     assert_eq!(Scenario::load(&path).unwrap(), parse(CLEAN));
+    fs::write(&path, "version = 1\nname = \u{201c}a\u{201d}").unwrap();
+    let refused = veil_env::os_error::with_causes(&Scenario::load(&path).unwrap_err());
+    assert!(refused.contains("a.toml: line 2, column 8: the typographic character"), "{refused}");
     fs::write(&path, format!("{LEAST}images = \"~/photos\"")).unwrap();
     let photos = std::env::home_dir().unwrap().join("photos");
     assert_eq!(Scenario::load(&path).unwrap().load.images, Images::Folder(photos));

@@ -18,7 +18,6 @@ use rustls::{
     server::ParsedCertificate,
 };
 use veil_types::certificate::{NODE_NAME, OPERATOR_NAME};
-use veil_types::text::decode_pem;
 
 use super::KeyPair;
 
@@ -113,7 +112,7 @@ impl Authority {
     /// # Errors
     /// If certificate or key are invalid, or do not belong together. The key is never repeated.
     pub fn from_pem(pem: &AuthorityPem) -> Result<Self, AuthorityError> {
-        let [key, certificate] = [&pem.key, &pem.certificate].map(|pem| decode_pem(pem.as_bytes()));
+        let AuthorityPem { key, certificate } = pem;
         let key = PrivatePkcs8KeyDer::from_pem_slice(key.as_bytes()).map_err(|_| AuthorityError::Key)?;
         let seed = key.secret_pkcs8_der().strip_prefix(&PKCS8_HEAD).and_then(|seed| seed.try_into().ok());
         let signer = Signer::new(KeyPair::from_seed(seed.ok_or(AuthorityError::Key)?));

@@ -49,7 +49,7 @@ const LIMIT: u64 = 64;
 /// If it has another version, or the version cannot be read.
 pub fn check_folder_version(folder: &Path, format: StoredFormat) -> Result<(), FileError> {
     let path = folder.join(NAME);
-    let found = match text::read_ascii(&path, LIMIT) {
+    let found = match text::read_lines(&path, LIMIT) {
         // What is wrong with the folder itself shows when it is used.
         Err(_) if !path.exists() => Ok(1),
         Err(error) => Err(error),

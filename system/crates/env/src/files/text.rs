@@ -1,5 +1,4 @@
-//! Reads the text files that users write, however their editor has saved them. Each function fails if a file has more than
-//! `limit` bytes.
+//! Reads the text files that users write. Each function fails if a file has more than `limit` bytes.
 
 use std::{
     fs::File,
@@ -10,9 +9,9 @@ use std::{
 
 use veil_types::text;
 
-/// Reads a text that is ASCII except for comments, such as a key or a list of addresses.
-pub fn read_ascii(path: &Path, limit: u64) -> io::Result<String> {
-    Ok(text::decode_lossy(&read(path, limit)?))
+/// Reads a text, with `\n` for every kind of line break.
+pub fn read_lines(path: &Path, limit: u64) -> io::Result<String> {
+    Ok(text::decode_lines(&read(path, limit)?)?)
 }
 
 /// Reads the text of a TOML file.
@@ -22,7 +21,7 @@ pub fn read_toml(path: &Path, limit: u64) -> io::Result<String> {
 
 /// Reads certificates or a key.
 pub fn read_pem(path: &Path, limit: u64) -> io::Result<String> {
-    Ok(text::decode_pem(&read(path, limit)?))
+    Ok(text::decode_pem(&read(path, limit)?)?)
 }
 
 /// Reads the bytes of a file. A regular file that is too large is not read at all.
@@ -75,7 +74,7 @@ mod tests {
         let path = folder.path().join("list");
         std::fs::write(&path, b"\xff\xfea\0").unwrap();
         append_line(&path, "b", 0o600, 4).unwrap();
-        assert_eq!(read_ascii(&path, 10).unwrap(), "a\nb\n");
-        assert_eq!(read_ascii(&path, 9).unwrap_err().to_string(), "larger than the limit of 9 bytes");
+        assert_eq!(read_lines(&path, 10).unwrap(), "a\nb\n");
+        assert_eq!(read_lines(&path, 9).unwrap_err().to_string(), "larger than the limit of 9 bytes");
     }
 }

@@ -1,20 +1,38 @@
-//! The encodings and line breaks in which editors save text.
+//! Turns the bytes of a file into text. No encoding is guessed, and nothing is repaired.
 
-use std::io;
+use std::{borrow::Cow, io};
 
-/// A file is neither UTF-8 nor UTF-16. Which other encoding it has cannot be told.
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+
+/// Why and where a file cannot be read as text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is not UTF-8: save the file as plain text in UTF-8")]
+#[error("line {line}, column {column}: {cause}")]
 pub struct NotText {
-    /// The first line that cannot be read, from 1.
-    pub line: usize,
+    line: usize,
+    /// In characters, from 1.
+    column: usize,
+    cause: Cause,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Cause {
+    #[error("not {0}; save the file as UTF-8")]
+    Malformed(&'static str),
+    #[error("a zero byte, as in UTF-16 without a byte order mark; save the file as UTF-8")]
+    Zero,
+    #[error("the typographic character {0} (U+{code:04X}) is not TOML; type plain quotes, dashes and spaces", code = u32::from(*.0))]
+    Typographic(char),
+    #[error("{BEGIN}must be at the start of a line")]
+    MisplacedPem,
+}
+
+const BEGIN: &str = "-----BEGIN ";
+
 impl NotText {
-    /// Fails at the first character that could not be decoded.
-    pub(super) fn check(lossy: &str) -> Result<(), Self> {
-        let before = lossy.split_once(char::REPLACEMENT_CHARACTER);
-        before.map_or(Ok(()), |(before, _)| Err(Self { line: 1 + before.matches('\n').count() }))
+    pub(super) fn at(text: &str, offset: usize, cause: Cause) -> Self {
+        let before = &text[..offset];
+        let column = 1 + before.chars().rev().take_while(|c| *c != '\n').count();
+        Self { line: 1 + before.matches('\n').count(), column, cause }
     }
 }
 
@@ -24,90 +42,72 @@ impl From<NotText> for io::Error {
     }
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Encoding {
-    Utf8,
-    Utf16Little,
-    Utf16Big,
-}
-
-impl Encoding {
-    /// Without a byte order mark, UTF-16 shows in the zero that is half of every ASCII character.
-    fn of(bytes: &[u8]) -> Self {
-        match bytes {
-            [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => Self::Utf16Little,
-            [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => Self::Utf16Big,
-            _ => Self::Utf8,
-        }
-    }
-
-    fn decode(self, bytes: &[u8]) -> String {
-        let unit = match self {
-            Self::Utf8 => return String::from_utf8_lossy(bytes).into_owned(),
-            Self::Utf16Little => u16::from_le_bytes,
-            Self::Utf16Big => u16::from_be_bytes,
-        };
-        let (pairs, rest) = bytes.as_chunks();
-        let text = String::from_utf16_lossy(&pairs.iter().copied().map(unit).collect::<Vec<_>>());
-        // Tools that only know bytes add a line break of one byte. Zeros remain of UTF-32.
-        (text + if matches!(rest, [] | [b'\n']) { "" } else { "\u{fffd}" }).replace('\0', "\u{fffd}")
-    }
-
-    fn encode(self, text: &str) -> Vec<u8> {
-        match self {
-            Self::Utf8 => text.into(),
-            Self::Utf16Little => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            Self::Utf16Big => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        }
-    }
-}
-
-/// The text of a file in UTF-8 or UTF-16, without a byte order mark, and with `\n` for every kind of line break.
+/// The text of a file, without its byte order mark. UTF-8 is not copied.
 ///
 /// # Errors
-/// If it has another encoding.
-pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
-    let text = decode_lossy(bytes);
-    if Encoding::of(bytes) != Encoding::Utf8 || str::from_utf8(bytes).is_err() {
-        NotText::check(&text)?;
+/// If it is neither UTF-8, nor UTF-16 with a byte order mark.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    // ASCII in a wider encoding is valid UTF-8, and would fail later with a puzzling message.
+    let zero = text.char_indices().take(2).find(|(_, c)| *c == '\0').map(|(at, _)| (at, Cause::Zero));
+    let malformed = || Some((text.find(char::REPLACEMENT_CHARACTER)?, Cause::Malformed(encoding.name())));
+    match zero.or_else(|| is_malformed.then(malformed)?) {
+        Some((offset, cause)) => Err(NotText::at(&text, offset, cause)),
+        None => Ok(text),
     }
-    Ok(text)
 }
 
-/// Like [`decode`], with U+FFFD for what cannot be decoded. For formats in which everything but comments is ASCII.
-pub fn decode_lossy(bytes: &[u8]) -> String {
-    let text = Encoding::of(bytes).decode(bytes);
-    // DOS ends a file with Ctrl-Z.
-    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\u{1a}', '\0']);
-    text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n")
+/// Like [`decode`], with `\n` for every kind of line break.
+///
+/// # Errors
+/// Those of [`decode`].
+pub fn decode_lines(bytes: &[u8]) -> Result<String, NotText> {
+    Ok(decode(bytes)?.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// The text of a PEM file.
+///
+/// # Errors
+/// Also if a block is indented or joined to the one before, because parsers would skip it silently.
+pub fn decode_pem(bytes: &[u8]) -> Result<String, NotText> {
+    let text = decode_lines(bytes)?;
+    match text.match_indices(BEGIN).find(|(at, _)| *at > 0 && !text[..*at].ends_with('\n')) {
+        Some((offset, _)) => Err(NotText::at(&text, offset, Cause::MisplacedPem)),
+        None => Ok(text),
+    }
 }
 
 /// The bytes that add a line to a file with this content: in its encoding and with its line breaks, and with one before
 /// the line if the file lacks its last.
 pub fn line_to_append(content: &[u8], line: &str) -> Vec<u8> {
-    let encoding = Encoding::of(content);
-    let text = encoding.decode(content);
+    let (text, encoding, _) = UTF_8.decode(content);
     let end = if text.contains("\r\n") { "\r\n" } else { "\n" };
-    let is_ended = text.trim_start_matches('\u{feff}').is_empty() || text.ends_with(['\n', '\r']);
-    encoding.encode(&[if is_ended { "" } else { end }, line, end].concat())
+    let is_ended = text.is_empty() || text.ends_with(['\n', '\r']);
+    encode(encoding, &[if is_ended { "" } else { end }, line, end].concat())
+}
+
+/// The library writes no UTF-16.
+fn encode(encoding: &Encoding, text: &str) -> Vec<u8> {
+    match encoding {
+        _ if encoding == UTF_16LE => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        _ if encoding == UTF_16BE => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        _ => text.into(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const ALL: [Encoding; 3] = [Encoding::Utf8, Encoding::Utf16Little, Encoding::Utf16Big];
-
     #[test]
     fn every_editor_gives_the_same_text_and_can_be_appended_to() {
-        for (encoding, mark) in ALL.into_iter().flat_map(|encoding| [(encoding, ""), (encoding, "\u{feff}")])
-        {
+        for (encoding, mark) in [(UTF_8, ""), (UTF_8, "\u{feff}"), (UTF_16LE, "\u{feff}"), (UTF_16BE, "\u{feff}")] {
             for end in ["\n", "\r\n", "\r"] {
-                let unended = encoding.encode(&format!("{mark}a \u{e9}{end}\u{1f600}"));
-                assert_eq!(decode(&unended).unwrap(), "a \u{e9}\n\u{1f600}");
-                for file in [[&unended[..], &encoding.encode(end)].concat(), unended] {
+                let unended = encode(encoding, &format!("{mark}a \u{e9}{end}\u{1f600}"));
+                assert_eq!(decode_lines(&unended).unwrap(), "a \u{e9}\n\u{1f600}");
+                for file in [[&unended[..], &encode(encoding, end)].concat(), unended] {
                     let longer = [&file[..], &line_to_append(&file, "b")].concat();
-                    assert_eq!(decode(&longer).unwrap(), "a \u{e9}\n\u{1f600}\nb\n");
+                    assert_eq!(decode_lines(&longer).unwrap(), "a \u{e9}\n\u{1f600}\nb\n");
                 }
             }
         }
@@ -115,10 +115,29 @@ mod tests {
     }
 
     #[test]
-    fn another_encoding_is_not_guessed() {
-        assert_eq!(decode(b"a\r\ncaf\xe9\r\n"), Err(NotText { line: 2 }));
-        assert_eq!(decode(b"\xff\xfe\0\0a\0\0\0b\0\0\0"), Err(NotText { line: 1 }));
-        assert_eq!(decode(b"\xff\xfea\0b"), Err(NotText { line: 1 }));
-        assert_eq!(decode("\u{fffd}".as_bytes()).unwrap(), "\u{fffd}");
+    fn another_encoding_is_refused_with_its_place() {
+        for (bytes, expected) in [
+            (&b"a\r\n\xc3\xa9 caf\xe9\r\n"[..], "line 2, column 6: not UTF-8; save the file as UTF-8"),
+            (b"\xff\xfea\0b", "line 1, column 2: not UTF-16LE"),
+            (b"a\0\xe9\0", "line 1, column 2: a zero byte, as in UTF-16 without a byte order mark"),
+            (b"\0a\0b", "line 1, column 1: a zero byte"),
+            (b"\xff\xfe\0\0a\0\0\0", "line 1, column 1: a zero byte"),
+        ] {
+            let refused = decode(bytes).unwrap_err().to_string();
+            assert!(refused.starts_with(expected), "{refused}");
+        }
+        assert!(matches!(decode("\u{feff}\u{fffd}\r\n".as_bytes()), Ok(Cow::Borrowed("\u{fffd}\r\n"))));
+    }
+
+    #[test]
+    fn no_block_of_pem_is_skipped_silently() {
+        let block = "-----BEGIN X509 CRL-----\nAB+/\n-----END X509 CRL-----\n";
+        assert_eq!(decode_pem(block.repeat(2).as_bytes()).unwrap(), block.repeat(2));
+        for (text, place) in
+            [(format!("  {block}"), "line 1, column 3"), (block.trim_end().repeat(2), "line 3, column 23")]
+        {
+            let refused = decode_pem(text.as_bytes()).unwrap_err().to_string();
+            assert_eq!(refused, format!("{place}: -----BEGIN must be at the start of a line"));
+        }
     }
 }

@@ -1,5 +1,4 @@
-//! Reads text as people type, paste and save it: in the encodings of their editors, with typographic punctuation, and with
-//! everyday spellings of numbers.
+//! Reads what people type and save: files, names, secrets and everyday spellings of numbers.
 
 mod encoding;
 pub mod quantity;
@@ -8,7 +7,7 @@ mod toml;
 use unicode_normalization::UnicodeNormalization as _;
 
 pub use self::{
-    encoding::{NotText, decode, decode_lossy, line_to_append},
+    encoding::{NotText, decode, decode_lines, decode_pem, line_to_append},
     toml::decode_toml,
 };
 
@@ -77,20 +76,6 @@ pub fn secret_forms(typed: &str) -> Vec<String> {
     forms
 }
 
-/// The content of a PEM file in its strict form, even if it was indented, pasted, or joined to another one without a line
-/// break.
-pub fn decode_pem(bytes: &[u8]) -> String {
-    let text = normal(&decode_lossy(bytes));
-    let is_label = |label: &str| label.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b' '));
-    // Base64 has no dashes.
-    let parts = text.split(['-', '\n']).map(str::trim).filter(|part| !part.is_empty());
-    let line = |part: &str| match part.split_once(' ') {
-        Some(("BEGIN" | "END", label)) if is_label(label) => format!("-----{part}-----\n"),
-        _ => part.split_whitespace().chain(["\n"]).collect(),
-    };
-    parts.map(line).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,16 +107,5 @@ mod tests {
         assert_eq!(secret_forms("open the door"), ["open the door"]);
         assert_eq!(secret_forms("\u{feff}caf\u{e9}"), ["caf\u{e9}", "\u{feff}caf\u{e9}", "cafe\u{301}"]);
         assert_eq!(secret_forms("  "), ["  "]);
-    }
-
-    #[test]
-    fn pem_survives_editors_and_pasting() {
-        let clean = "-----BEGIN X509 CRL-----\nAB+/\nCD==\n-----END X509 CRL-----\n";
-        let indented = clean.replace('\n', " \r\n    ");
-        let pasted = clean.replace("-----", "\u{2014}\u{2013}");
-        for saved in [clean, &indented, &pasted, &format!("\u{feff}{}", clean.trim_end())] {
-            assert_eq!(decode_pem(saved.as_bytes()), clean, "{saved:?}");
-        }
-        assert_eq!(decode_pem(clean.trim_end().repeat(2).as_bytes()), clean.repeat(2));
     }
 }

@@ -1,72 +1,32 @@
-//! Repairs what editors and web pages do to TOML.
+//! Explains the syntax errors that pasting causes in TOML. The parser's message does not, and the text looks right.
 
-use super::{NotText, decode, decode_lossy, plain};
+use toml::de::DeTable;
 
-/// The text of a TOML file. Typographic quotes around strings, and typographic spaces and dashes between them, become
-/// ASCII. Comments may have any encoding. The content of strings and the numbers of lines stay as they are, so valid TOML
-/// keeps its meaning.
+use super::{NotText, decode_lines, encoding::Cause, plain};
+
+/// The text of a TOML file. Other syntax errors are left to the caller's parser.
 ///
 /// # Errors
-/// If something other than a comment is neither UTF-8 nor UTF-16.
+/// If it cannot be [decoded](super::decode), or a typographic character is the cause of a syntax error.
 pub fn decode_toml(bytes: &[u8]) -> Result<String, NotText> {
-    let text = decode_lossy(bytes);
-    let (mut repaired, mut rest) = (String::new(), text.as_str());
-    while let Some(first) = rest.chars().next() {
-        let after = &rest[first.len_utf8()..];
-        rest = match plain(first) {
-            Some('#') => {
-                let (comment, after) = after.split_at(after.find('\n').unwrap_or(after.len()));
-                repaired.push('#');
-                repaired += &comment.replace(char::REPLACEMENT_CHARACTER, "?");
-                after
-            }
-            Some(quote @ ('"' | '\'')) => string(rest, quote, &mut repaired),
-            other => {
-                repaired.extend(other);
-                after
-            }
-        };
+    let text = decode_lines(bytes)?;
+    match typographic_cause(&text) {
+        Some((offset, found)) => Err(NotText::at(&text, offset, Cause::Typographic(found))),
+        None => Ok(text),
     }
-    if decode(bytes).is_err() {
-        NotText::check(&repaired)?;
-    }
-    Ok(repaired)
 }
 
-/// Copies the string at the start of `text` between plain quotes, and returns what follows it.
-fn string<'a>(text: &'a str, quote: char, repaired: &mut String) -> &'a str {
-    let triple = String::from_iter([quote; 3]);
-    if let Some(inner) = text.strip_prefix(&triple) {
-        let end = find(inner, quote, |rest| rest.starts_with(&triple)).unwrap_or(inner.len());
-        // The content may end with quotes.
-        let after = inner[end..].trim_start_matches(quote);
-        *repaired += &text[..text.len() - after.len()];
-        return after;
-    }
-    let is_quote = |c| plain(c) == Some(quote);
-    let inner = text.strip_prefix(is_quote).unwrap_or_default();
-    // Between plain quotes, typographic ones are content.
-    let exact = || find(inner, quote, |rest| rest.starts_with([quote, '\n']));
-    let exact = text.starts_with(quote).then(exact).flatten().filter(|end| inner[*end..].starts_with(quote));
-    let any = || find(inner, quote, |rest| rest.starts_with(is_quote) || rest.starts_with('\n'));
-    let (content, after) = inner.split_at(exact.or_else(any).unwrap_or(inner.len()));
-    let closed = after.strip_prefix(is_quote);
-    repaired.extend([quote].into_iter().chain(content.chars()).chain(closed.map(|_| quote)));
-    closed.unwrap_or(after)
-}
-
-/// The first place in a string that is its end, and is not escaped.
-fn find(text: &str, quote: char, is_end: impl Fn(&str) -> bool) -> Option<usize> {
-    let mut chars = text.char_indices();
-    while let Some((at, c)) = chars.next() {
-        if is_end(&text[at..]) {
-            return Some(at);
-        }
-        if c == '\\' && quote == '"' {
-            chars.next();
-        }
-    }
-    None
+/// The typographic character nearest to the syntax error, if its line is right with plain ones.
+fn typographic_cause(text: &str) -> Option<(usize, char)> {
+    let error_in = |text: &str| Some(DeTable::parse(text).err()?.span()?.start);
+    let error = error_in(text)?;
+    let start = text.get(..error)?.rfind('\n').map_or(0, |at| at + 1);
+    let line = text[start..].split('\n').next()?;
+    let typographic = line.char_indices().filter(|(_, c)| plain(*c) != Some(*c));
+    let nearest = typographic.map(|(at, c)| (start + at, c)).min_by_key(|(at, _)| at.abs_diff(error))?;
+    let meant: String = line.chars().filter_map(plain).collect();
+    let remaining = error_in(&[&text[..start], &meant, &text[start + line.len()..]].concat());
+    remaining.is_none_or(|at| !(start..=start + meant.len()).contains(&at)).then_some(nearest)
 }
 
 #[cfg(test)]
@@ -74,25 +34,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pasted_punctuation_is_repaired_outside_of_strings() {
-        for (pasted, meant) in [
-            ("a\u{a0}= [“x”, „y“, ‘z’]\u{200b} # it’s", "a = [\"x\", \"y\", 'z'] # it’s"),
-            ("a = \"x”\nb = “Anna’s #1\"", "a = \"x\"\nb = \"Anna’s #1\""),
-            ("a = \u{2212}1\n\u{feff}b = \"open", "a = -1\nb = \"open"),
+    fn pasted_punctuation_is_refused_with_its_place() {
+        for (pasted, place, found) in [
+            ("a = 1\nb = “x”\nc = “y”", "line 2, column 5", "“ (U+201C)"),
+            ("a = “two words”", "line 1, column 5", "“ (U+201C)"),
+            ("a = [\"it’s\", ‘x’]", "line 1, column 14", "‘ (U+2018)"),
+            ("a = \"x”\nb = 1", "line 1, column 7", "” (U+201D)"),
+            ("a\u{a0}= 1", "line 1, column 2", "\u{a0} (U+00A0)"),
+            ("a = \u{2212}1", "line 1, column 5", "\u{2212} (U+2212)"),
         ] {
-            assert_eq!(decode_toml(pasted.as_bytes()).unwrap(), meant);
+            let refused = decode_toml(pasted.as_bytes()).unwrap_err().to_string();
+            assert!(refused.starts_with(&format!("{place}: the typographic character {found}")), "{refused}");
         }
     }
 
     #[test]
-    fn valid_toml_is_not_changed() {
-        let valid = "a = \"“x” \\\" –\" # \"–\nb = ['\\', '’–', \"\"]\nc = \"\"\"\n“–\\\"\"\"#\"\"\"\"\nd = '''\n–'''\n";
-        assert_eq!(decode_toml(valid.as_bytes()).unwrap(), valid);
-    }
-
-    #[test]
-    fn only_comments_may_have_another_encoding() {
-        assert_eq!(decode_toml(b"a = 1 # caf\xe9\r\n").unwrap(), "a = 1 # caf?\n");
-        assert_eq!(decode_toml(b"# caf\xe9\na = \"#caf\xe9\""), Err(NotText { line: 2 }));
+    fn strings_and_comments_may_have_any_punctuation_and_are_not_blamed() {
+        for text in ["a = \"“x” –\" # “–\nb = '’'\n", "a = \"it’s\" b # “", "a = \"’\"\nb ="] {
+            assert_eq!(decode_toml(text.as_bytes()).unwrap(), text);
+        }
     }
 }

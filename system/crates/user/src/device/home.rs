@@ -189,7 +189,7 @@ impl Home {
         let default = || self.0.join("library").join(user.as_str());
         // The file ends with a line break. The path may contain others, unless an editor has added them.
         let folder = |bytes: Vec<u8>| {
-            let decoded = text::decode(&bytes)?;
+            let decoded = text::decode_lines(&bytes)?;
             let written = Path::new(decoded.trim_end_matches('\n'));
             let exact =
                 str::from_utf8(&bytes).ok().and_then(|text| text.strip_suffix('\n')).map(PathBuf::from);

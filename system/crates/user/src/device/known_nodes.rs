@@ -59,7 +59,7 @@ impl KnownFile {
     fn lines(&self) -> Result<Vec<Line>, Untrusted> {
         let checked = check_folder_version(folder_of(&self.path), HOME_FORMAT);
         checked.map_err(|error| Untrusted::Changed(with_causes(&error)))?;
-        let text = match text::read_ascii(&self.path, LIMIT) {
+        let text = match text::read_lines(&self.path, LIMIT) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(self.unusable(&error)),
             read => read.unwrap_or_default(),
         };

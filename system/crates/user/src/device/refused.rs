@@ -25,7 +25,7 @@ impl Home {
     /// If the file cannot be read.
     pub fn refused(&self, user: &UserName) -> Result<Vec<Refused>, UserError> {
         let path = self.refused_file(user);
-        let text = match fs::read(&path).map(|bytes| veil_types::text::decode_lossy(&bytes)) {
+        let text = match fs::read(&path).and_then(|bytes| Ok(veil_types::text::decode_lines(&bytes)?)) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
             text => text.map_err(FileError::at(&path))?,
         };

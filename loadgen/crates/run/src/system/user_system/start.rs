@@ -225,10 +225,9 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem
     let rules = Rules::start(site, seed, search).await?;
     attached.operator.get_or_init(|| Arc::new(operator)).check()?;
     let client = connect()?;
-    client
-        .warnings()
-        .chain(custom.client.flow_warnings(is_closed))
-        .for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
+    for warning in custom.client.flow_warnings(is_closed) {
+        loadgen_console::aside(format_args!("warning: {warning}"));
+    }
     Ok(UserSystem {
         nodes: Nodes::of(cluster),
         rules,

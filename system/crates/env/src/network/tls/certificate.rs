@@ -15,7 +15,7 @@ use rustls::{
     sign::CertifiedKey,
 };
 use veil_types::certificate::Fingerprint;
-use veil_types::{NodeId, text::decode_pem};
+use veil_types::{NodeId, text::{NotText, decode_pem}};
 
 use super::{
     PROVIDER,
@@ -31,6 +31,9 @@ pub enum TlsError {
     /// The text is not a private key. The error does not contain it.
     #[error("not a private key in PEM")]
     Key,
+    /// The key's file cannot be read as text.
+    #[error("not a private key in PEM: {0}")]
+    KeyText(NotText),
     /// Certificate and key do not belong together.
     #[error("the key does not match the certificate")]
     Mismatch,
@@ -64,7 +67,8 @@ impl AuthorityCertificate {
     /// # Errors
     /// If the text is not a certificate.
     pub fn from_pem(pem: &[u8]) -> Result<Self, TlsError> {
-        let certificate = CertificateDer::from_pem_slice(decode_pem(pem).as_bytes())
+        let pem = decode_pem(pem).map_err(|e| TlsError::Certificate(e.to_string()))?;
+        let certificate = CertificateDer::from_pem_slice(pem.as_bytes())
             .map_err(|e| TlsError::Certificate(e.to_string()))?;
         Self::new(certificate)
     }
@@ -93,13 +97,15 @@ impl Certificate {
     /// If either is invalid, or they do not belong together. The error never contains the key.
     pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, TlsError> {
         let malformed = |error: &dyn fmt::Display| TlsError::Certificate(error.to_string());
-        let chain: Vec<_> = CertificateDer::pem_slice_iter(decode_pem(certificate).as_bytes())
+        let certificate = decode_pem(certificate).map_err(|e| malformed(&e))?;
+        let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate.as_bytes())
             .collect::<Result<_, _>>()
             .map_err(|e| malformed(&e))?;
         if chain.is_empty() {
             return Err(malformed(&"there is none"));
         }
-        let key = PrivateKeyDer::from_pem_slice(decode_pem(key).as_bytes()).map_err(|_| TlsError::Key)?;
+        let key = decode_pem(key).map_err(TlsError::KeyText)?;
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| TlsError::Key)?;
         let pair = CertifiedKey::from_der(chain, key, &PROVIDER).map_err(|error| match error {
             rustls::Error::InconsistentKeys(_) => TlsError::Mismatch,
             error => error.into(),
