@@ -40,6 +40,7 @@ def has_command(name: str) -> bool:
 # The first release has no peers, and no invitations.
 FIRST = not has_command("peer")
 VERSION = tuple(map(int, subprocess.check_output([VEIL, "--version"]).split()[1].split(b".")))
+SIZE = "--nodes" if FIRST else "--size"
 COVER = [] if FIRST else ["--cover", "cover.png"]
 Process = subprocess.Popen[bytes]
 running: list[Process] = []
@@ -225,7 +226,7 @@ def agree_to_keep(keeper: str, owner: str) -> None:
 def share_album() -> None:
     """Leaves a cluster with an album, a WebP photo, a paired device, a keeper, and backups."""
     ENV["VEIL_HOME"] = "home-of-albums"
-    veil("", "cluster", "init", "albums", "--nodes", "3")
+    veil("", "cluster", "init", "albums", SIZE, "3")
     nodes = start_nodes("albums", 16, 20_000, 20_000)
     for user in ("anna", "ben", "carl"):
         veil(user, "register", user, "--no-password")
@@ -270,7 +271,7 @@ def share_album() -> None:
 def lose_device() -> None:
     """Leaves a cluster in which anna has locked out one of two paired devices and made a recovery code, and its backup."""
     ENV["VEIL_HOME"] = "home-of-devices"
-    veil("", "cluster", "init", "devices", "--nodes", "3")
+    veil("", "cluster", "init", "devices", SIZE, "3")
     nodes = start_nodes("devices", 16, 20_000, 20_000)
     veil("anna", "register", "anna", "--no-password")
     # It fails until the cluster version has risen. The lock-out cancels this code.
@@ -292,7 +293,7 @@ def lose_device() -> None:
 def fill_trash() -> None:
     """Leaves a cluster in which anna has deleted one of two photos, which is now in the trash of her keeper carl."""
     ENV["VEIL_HOME"] = "home-of-trash"
-    veil("", "cluster", "init", "trash", "--nodes", "1")
+    veil("", "cluster", "init", "trash", SIZE, "1")
     nodes = start_nodes("trash", 20_000)
     for user in ("anna", "carl"):
         veil(user, "register", user, "--no-password")
@@ -319,7 +320,7 @@ def make() -> None:
     png("party.png", 32, 24, 2)
     subprocess.run([VEIL, "hide", "lake.png", "--cover", "cover.png", "-o", "hidden.png"], env=ENV, check=True)
 
-    veil("", "cluster", "init", "one", "--nodes", "1")
+    veil("", "cluster", "init", "one", SIZE, "1")
     nodes = start_nodes("one", 20_000)
     Path("password").write_text("correct horse")
     veil("anna", "register", "anna", "--password-file", "password")
@@ -338,7 +339,7 @@ def make() -> None:
     kill(*nodes)
     shutil.copytree("home", "home-of-one")
 
-    veil("", "cluster", "init", "three", "--nodes", "3")
+    veil("", "cluster", "init", "three", SIZE, "3")
     for number in (1, 2, 3):
         shutil.copy("one/n1/cluster.key", f"three/n{number}")
     nodes = start_nodes("three", 16, 20_000, 50)

@@ -121,7 +121,7 @@ enum Command {
         /// Search for the highest rate at which the limits are met, with many short runs. --rate is the first rate, or
         /// A..B the range; --duration is the length of each step. A fault is injected during each step's warm-up and
         /// lasts until the step ends, so it needs no time: --fault kill:follower.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "abort_on_fail")]
         capacity: bool,
         /// Print summary.json instead of a short summary.
         #[arg(long)]
@@ -201,7 +201,7 @@ enum Command {
         #[arg(value_name = "RUN", required = true, num_args = MIN_RUNS..=MAX_RUNS)]
         runs: Vec<PathBuf>,
         /// The folder to write to. The default is a new folder next to the first run, overlay-<UTC time>.
-        #[arg(short, long, alias = "out", value_name = "DIR")]
+        #[arg(short, long, value_name = "DIR")]
         output: Option<PathBuf>,
         /// Print the table as JSON instead of text.
         #[arg(long)]

@@ -28,6 +28,8 @@ fn a_folder_that_is_no_run_directory_is_bad_usage_and_says_why() {
 fn bad_usage_exits_2_and_help_explains_the_exit_codes() {
     assert_eq!(evaluation(&["report"]).status.code(), Some(2));
     assert_eq!(evaluation(&["no-such-thing"]).status.code(), Some(2));
+    let ignored = evaluation(&["run", "--capacity", "--abort-on-fail"]);
+    assert!(String::from_utf8(ignored.stderr).unwrap().contains("cannot be used with '--abort-on-fail'"));
     let help = evaluation(&["report", "--help"]);
     assert_eq!(help.status.code(), Some(0));
     let help = String::from_utf8(help.stdout).unwrap();
@@ -115,7 +117,7 @@ fn runs_are_laid_over_one_another_and_the_page_is_named() {
     let runs = ["process", "docker"].map(|driver| write_run(root.path(), driver));
     let [one, other] = runs.each_ref().map(|run| run.to_str().unwrap());
     let out = root.path().join("side/by/side");
-    let output = evaluation(&["overlay", one, other, "--out", out.to_str().unwrap()]);
+    let output = evaluation(&["overlay", one, other, "--output", out.to_str().unwrap()]);
     let printed = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(0), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
     let page = out.join("overlay.html");
@@ -125,7 +127,7 @@ fn runs_are_laid_over_one_another_and_the_page_is_named() {
         assert!(out.join(name).metadata().unwrap().len() > 100, "{name}");
     }
 
-    // Without --out, beside the first run; and for scripts.
+    // Without --output, beside the first run; and for scripts.
     let output = evaluation(&["overlay", one, other, "--json"]);
     let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let page = Path::new(json["html"].as_str().unwrap());

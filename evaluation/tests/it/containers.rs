@@ -90,7 +90,7 @@ fn start_scenario(folder: &Path, scenario: &str, args: &[&str]) -> Child {
     let path = folder.join("scenario.toml");
     std::fs::write(&path, scenario).unwrap();
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", path.to_str().unwrap(), "--driver", "docker", "--json", "--out"])
+        .args(["run", path.to_str().unwrap(), "--driver", "docker", "--json", "--output"])
         .arg(folder.join(REPORTS))
         .args(args)
         .stdout(Stdio::piped())

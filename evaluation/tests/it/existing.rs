@@ -27,7 +27,7 @@ fn start(folder: &Path, nodes: &str) -> Child {
     let path = folder.join(FILE);
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .args([Path::new("run"), &path, Path::new("--plain"), Path::new("--nodes"), Path::new(nodes)])
-        .arg("--out")
+        .arg("--output")
         .arg(folder.join("reports"))
         .arg(crate::SMALL_PHOTO)
         .stdout(Stdio::piped())

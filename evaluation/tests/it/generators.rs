@@ -30,7 +30,7 @@ fn start(folder: &Path, scenario: &str, generators: u32) -> Child {
     let path = folder.join("scenario.toml");
     std::fs::write(&path, scenario).unwrap();
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", path.to_str().unwrap(), "--json", "--generators", &generators.to_string(), "--out"])
+        .args(["run", path.to_str().unwrap(), "--json", "--generators", &generators.to_string(), "--output"])
         .arg(folder.join("reports"))
         .arg(crate::SMALL_PHOTO)
         .stdout(Stdio::piped())

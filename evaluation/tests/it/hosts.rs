@@ -129,7 +129,7 @@ impl Hosts {
         let path = folder.join("scenario.toml");
         std::fs::write(&path, scenario).unwrap();
         Command::new(env!("CARGO_BIN_EXE_evaluation"))
-            .args(["run", path.to_str().unwrap(), "--driver", "hosts", "--json", "--out"])
+            .args(["run", path.to_str().unwrap(), "--driver", "hosts", "--json", "--output"])
             .arg(folder.join("reports"))
             .args(["--set", &format!("cluster.hosts={}", self.list)])
             .stdout(Stdio::piped())

@@ -36,7 +36,8 @@ fn scenarios_and_folders_have_any_name() {
     let scenario = name(b"-a: b, <c>\x1b[1m\n\xff.toml");
     std::fs::write(root.path().join(scenario), SCENARIO).unwrap();
     let out = name(b"-o u:t, \xfe");
-    let output = evaluation(root.path(), &[name(b"run"), name(b"--out=-o u:t, \xfe"), name(b"--"), scenario]);
+    let output =
+        evaluation(root.path(), &[name(b"run"), name(b"--output=-o u:t, \xfe"), name(b"--"), scenario]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     assert!(!printed(&output).contains('\x1b'), "{}", printed(&output));
     let run = only_entry(&root.path().join(out));
@@ -52,7 +53,7 @@ fn scenarios_and_folders_have_any_name() {
     let over = [
         name(b"overlay"),
         name(b"--json"),
-        name(b"--out=o: \xff"),
+        name(b"--output=o: \xff"),
         name(b"--"),
         run.as_os_str(),
         name(b"-l"),
@@ -71,13 +72,13 @@ fn photos_of_any_name_are_sealed_and_a_folder_that_no_scenario_can_name_is_refus
     std::fs::write(photos.join(name(b"-a:\xff b")), photo).unwrap();
     let text = format!("{SCENARIO}images = \"my: photos, -1\"\nmix = {{ seal = 1 }}\n");
     std::fs::write(root.path().join("s.toml"), &text).unwrap();
-    let output = evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--out"), name(b"o")]);
+    let output = evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--output"), name(b"o")]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 
     let odd = root.path().join(name(b"\xff"));
     std::fs::create_dir(&odd).unwrap();
     std::fs::write(odd.join("s.toml"), text).unwrap();
-    let output = evaluation(&odd, &[name(b"run"), name(b"s.toml"), name(b"--out"), name(b"o")]);
+    let output = evaluation(&odd, &[name(b"run"), name(b"s.toml"), name(b"--output"), name(b"o")]);
     assert_eq!(output.status.code(), Some(2), "{}", printed(&output));
     assert!(
         printed(&output).contains("load.images: the path of the folder is not UTF-8"),
@@ -104,7 +105,7 @@ fn what_cannot_be_written_is_said_before_anything_is_done() {
     std::fs::write(root.path().join("file"), "").unwrap();
     for out in ["file", "file/inside", "/proc/none"] {
         let output =
-            evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--out"), OsStr::new(out)]);
+            evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--output"), OsStr::new(out)]);
         assert_eq!(output.status.code(), Some(2), "{out}: {}", printed(&output));
         let printed = printed(&output);
         assert!(printed.contains(out) && printed.trim().lines().count() == 1, "{printed}");

@@ -116,4 +116,15 @@ fn two_pairs_are_run_and_are_too_few_to_decide() {
         evaluation(&["regress", "--base", "version", "--head", base.to_str().unwrap(), "tiny.toml"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8(refused.stderr).unwrap().contains("they cannot be run alternately"));
+
+    let refused = evaluation(&[
+        "regress",
+        "--base",
+        base.to_str().unwrap(),
+        "--head",
+        head.to_str().unwrap(),
+        "tiny.toml",
+    ]);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(String::from_utf8(refused.stderr).unwrap().contains("leave out scenarios"));
 }

@@ -44,7 +44,7 @@ fn run_with(folder: &Path, scenario: &str, options: &[&str]) -> Output {
     let path = folder.join("scenario.toml");
     std::fs::write(&path, scenario).unwrap();
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", path.to_str().unwrap(), "--json", "--out"])
+        .args(["run", path.to_str().unwrap(), "--json", "--output"])
         .arg(folder.join("reports"))
         .args(options)
         .output()
@@ -199,7 +199,7 @@ mod processes {
         let path = folder.join("scenario.toml");
         std::fs::write(&path, scenario).unwrap();
         Command::new(env!("CARGO_BIN_EXE_evaluation"))
-            .args(["run", path.to_str().unwrap(), "--out"])
+            .args(["run", path.to_str().unwrap(), "--output"])
             .arg(folder.join("reports"))
             .arg(crate::SMALL_PHOTO)
             .stdout(Stdio::piped())

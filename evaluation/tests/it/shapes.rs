@@ -23,7 +23,7 @@ impl Ran {
         let path = folder.path().join("odd.toml");
         std::fs::write(&path, format!("version = 1\n{scenario}")).unwrap();
         let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
-            .args([Path::new("run"), &path, Path::new("--json"), Path::new("--out")])
+            .args([Path::new("run"), &path, Path::new("--json"), Path::new("--output")])
             .arg(folder.path().join("reports"))
             // A simulation has its own photo.
             .args((!scenario.contains("simulated")).then_some(crate::SMALL_PHOTO))

@@ -31,7 +31,7 @@ fn start(folder: &Path, generators: u32, configure: impl FnOnce(&mut Command)) -
     std::fs::write(&path, DAY).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_evaluation"));
     command
-        .args(["run", path.to_str().unwrap(), "--generators", &generators.to_string(), "--out"])
+        .args(["run", path.to_str().unwrap(), "--generators", &generators.to_string(), "--output"])
         .arg(folder.join("reports"))
         .arg(crate::SMALL_PHOTO)
         .stdin(Stdio::null())
@@ -135,7 +135,7 @@ fn whoever_is_to_outlive_the_terminal_does() {
     std::fs::write(&path, DAY).unwrap();
     let mut child = Command::new("nohup")
         .arg(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", path.to_str().unwrap(), "--out"])
+        .args(["run", path.to_str().unwrap(), "--output"])
         .arg(folder.path().join("reports"))
         .arg(crate::SMALL_PHOTO)
         .stdin(Stdio::null())

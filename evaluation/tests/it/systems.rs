@@ -46,7 +46,7 @@ fn run(folder: &Path, cluster: &str, load: &str, faults: &str) -> (Output, Value
     let path = folder.join("scenario.toml");
     std::fs::write(&path, scenario).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", path.to_str().unwrap(), "--json", "--out"])
+        .args(["run", path.to_str().unwrap(), "--json", "--output"])
         .arg(folder.join("reports"))
         .arg(crate::SMALL_PHOTO)
         .output()
@@ -166,7 +166,7 @@ fn plain_puts_to_etcd_are_linearizable_when_its_leader_is_paused() {
 fn a_server_that_is_not_installed_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", "--system", "etcd", "--out"])
+        .args(["run", "--system", "etcd", "--output"])
         .arg(folder.path())
         .env("PATH", "/nowhere")
         .output()

@@ -4,14 +4,12 @@
 
 mod args;
 pub mod cluster;
-mod deprecated;
 mod dev;
 mod help;
 mod hiding;
 mod images;
 mod operator;
 mod peers;
-mod released;
 mod shell;
 mod terminal;
 mod users;
@@ -35,12 +33,6 @@ use veil_env::{
 };
 use veil_types::ClusterName;
 
-// Releases had these, `cluster` and `run`.
-pub use self::{
-    operator::{health, node},
-    released::*,
-};
-
 use self::{
     args::{
         duration,
@@ -55,7 +47,7 @@ use self::{
         queue::{self, Queued},
         reopen, repair, request, restore, rules, seal, view,
     },
-    operator::{directory, leader, member, status, tasks},
+    operator::{directory, health, leader, member, node, status, tasks},
     peers::{fetch, gallery, library, online, open, peer, send, undelivered},
     terminal::{
         print::{self, Form, Stream, Unprinted, complain, fail, say, say_json},
@@ -157,8 +149,6 @@ enum Command {
     Connection(help::ConnectionArgs),
     Completions(shell::CompletionsArgs),
     Manual(shell::ManualArgs),
-    #[command(flatten)]
-    Deprecated(deprecated::Command),
 }
 
 /// Options of all commands that talk to a cluster.
@@ -334,7 +324,6 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Connection(_) => help::connection(),
         Command::Completions(args) => shell::completions(&args),
         Command::Manual(args) => shell::manual(&args),
-        Command::Deprecated(command) => block_on(deprecated::run(command)),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -1,4 +1,4 @@
-//! The command line of a hunt. An option that has no effect gets a warning: releases have accepted it.
+//! The command line of a hunt. An option that would have no effect is refused.
 
 use std::{
     path::{Path, PathBuf},
@@ -21,6 +21,7 @@ use crate::{
 
 /// The command line of `evaluation hunt`.
 #[derive(Debug, Args)]
+#[command(mut_arg("faults", |refused| refused.hide(true)))]
 pub struct HuntArgs {
     /// How long to search, once the system has started. The last trial then gets its time to recover.
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = parse_limit)]
@@ -50,6 +51,7 @@ pub struct HuntArgs {
 
 /// The options that `hunt` and `replay` share.
 #[derive(Debug, Args)]
+#[command(mut_arg("prometheus", |refused| refused.hide(true)))]
 pub(crate) struct CommonArgs {
     /// How many runs to make at once. By default, as many as the CPUs allow, but one while a hunt searches an application, or if runs might share data.
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -65,13 +67,16 @@ pub(crate) struct CommonArgs {
 }
 
 impl CommonArgs {
-    /// Points out the options that only a single run can honour.
+    /// Refuses the options that only a single run can honour.
     pub(crate) fn check(&self) -> Result<()> {
         if self.run.nodes.is_some() {
             return Err(HuntError::ExistingNodes);
         }
         if self.run.watch.clone().options().prometheus.is_some() {
-            console::aside("warning: --prometheus has no effect: only `evaluation run` serves metrics");
+            return Err(HuntError::NoEffect(
+                "--prometheus".to_owned(),
+                "only `evaluation run` serves metrics",
+            ));
         }
         Ok(())
     }
@@ -105,11 +110,11 @@ impl HuntArgs {
         let options = &self.common.run.scenario;
         let (mut base, hunt, mut changes) = options.scenario_for_hunt()?;
         changes.retain(|change| change.edit != Edit::Remove);
-        changes.retain(|change| {
-            let Some(why) = why_ignored(change) else { return true };
-            console::aside(format_args!("warning: {} has no effect: {why}", change.option));
-            false
-        });
+        for change in &changes {
+            if let Some(why) = why_refused(change, &base) {
+                return Err(HuntError::NoEffect(change.option.clone(), why));
+            }
+        }
         if base.chaos.take().is_some() | !std::mem::take(&mut base.faults).is_empty() {
             console::remark(
                 "note: the hunt draws its own faults instead of the scenario's; see --only and --exclude",
@@ -144,9 +149,15 @@ impl HuntArgs {
 }
 
 /// Why a hunt cannot honour an option.
-fn why_ignored(change: &ScenarioChange) -> Option<&'static str> {
+fn why_refused(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static str> {
+    let is_unjudged = |text: &str| {
+        scenario.pass.limits.iter().any(|limit| limit.text == text && limit.resource().is_none())
+    };
     match &change.edit {
         Edit::Set(toml::Value::Array(list)) if list.is_empty() => None,
+        Edit::Add(toml::Value::String(text)) if change.is_within("pass.limits") && is_unjudged(text) => {
+            Some("a hunt only judges limits on resources")
+        }
         _ if change.is_within("fault") || change.is_within("chaos") => {
             Some("a hunt draws its own faults; see --only and --exclude")
         }

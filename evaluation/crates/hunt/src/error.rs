@@ -28,6 +28,9 @@ pub enum HuntError {
     /// `--nodes` was given.
     #[error("--nodes: this command only takes running nodes from node.address or --url")]
     ExistingNodes,
+    /// This option cannot be honoured, for that reason.
+    #[error("{0} would have no effect: {1}")]
+    NoEffect(String, &'static str),
     /// No rule for data was learned, for this reason.
     #[error("{0}")]
     NothingLearned(String),

@@ -56,11 +56,6 @@ impl FaultArgs {
                 _ if self.exclude.contains(&name) || (!self.only.is_empty() && !is_asked) => {
                     Some("excluded by an option")
                 }
-                // 0.1.3 accepted it.
-                Some(why) if is_asked && inventory.common_obstacle(&kind) == Some(Obstacle::Alone) => {
-                    loadgen_console::aside(format_args!("warning: {name} is left out: {why}"));
-                    Some(why)
-                }
                 Some(why) if is_asked => return Err(HuntError::CannotInject(name, why.to_owned())),
                 Some(_) if cluster.nodes < kind.properties().least_nodes && !cluster.is_running() => {
                     Some("there are too few nodes")

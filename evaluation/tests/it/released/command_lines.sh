@@ -1,25 +1,27 @@
 # shellcheck shell=bash disable=SC2086 # the variables hold several options
-# Command lines that a release has accepted. Add lines, and never change one. `command_lines.rs` defines `evaluation`,
-# and calls one of these functions in a copy of the folder `system`, with an HTTP server at $URL.
+# Command lines that a release has accepted. Changing one needs an upgrade step in the changelog. `command_lines.rs`
+# defines `evaluation`, and calls one of these functions in a copy of the folder `system`,
+# with an HTTP server at $URL.
 
 load="--rate 10 --duration 1s --warmup 0s --clients 2 --arrival constant --generators 1 --load-from outside --once"
-load="$load --seed 1 --set load.timeout=5s --limit p99<9s"
-veil="veil.toml $load --system veil --mix view=1 --multicast --no-faults --fault kill:n1@300ms+200ms"
+load="$load --seed 1 --set load.timeout=5s"
+hunted="veil.toml $load --system veil --mix view=1 --multicast --no-faults"
+veil="$hunted --limit p99<9s --fault kill:n1@300ms+200ms"
 output="--output out --json"
-watch="--junit junit.xml --keep-data --no-tui --abort-on-fail --prometheus 127.0.0.1:0"
+searched="--junit junit.xml --keep-data --no-tui --abort-on-fail"
+watch="$searched --prometheus 127.0.0.1:0"
 curl="--url $URL --request POST --header a:b --user a:b --user-agent a --cookie a=b --max-time 5s --location --compressed"
 curl="$curl --http1.1 --insecure --rate 10 --duration 1s"
 at_once="--jobs 1 --time-limit 0s"
 
 searches() {
     # 0.1.3
-    evaluation hunt $veil $output $watch $at_once --driver process --shrink-limit 0s --exclude pause --include kill --one-node
-    evaluation hunt store.toml $at_once --only kill,partition --set 'pass.implied=["recovered"]' \
-        --set chaos.every=1s --set 'chaos.between=["1s","2s"]'
+    evaluation hunt $hunted $output $searched $at_once --driver process --shrink-limit 0s --exclude pause --include kill --one-node
+    evaluation hunt store.toml $at_once --only kill --limit 'memory<1GB'
     evaluation simulate $veil $output --driver simulated --time-limit 1m --all --twice --liveness
     # 0.1.4
     evaluation hunt accept.toml $at_once --only kill --keep-going --secret token
-    evaluation replay $veil $output $at_once --driver process --runs 1 --junit junit.xml --keep-data --no-tui --abort-on-fail
+    evaluation replay $veil $output $at_once --driver process --runs 1 $searched
     evaluation replay store.toml $at_once --secret token
     # 0.1.5
     evaluation hunt store.toml $at_once --shard 2/4
@@ -49,15 +51,15 @@ runs() {
     evaluation run $curl --data-raw @a
     evaluation run $curl --data-binary @store.toml
     evaluation run named.toml --capacity --rate 10..11 --duration 1s --limit 'p50<9s'
-    evaluation run store.toml --out set
+    evaluation run store.toml --output set
     evaluation export set/* --format json --output history.json
     evaluation report set/* --json --junit junit.xml
     evaluation overlay set/* set/* $output
     evaluation history set
-    evaluation run veil.toml --seed 1 --out base
-    evaluation run veil.toml --seed 1 --out head
+    evaluation run veil.toml --seed 1 --output base
+    evaluation run veil.toml --seed 1 --output head
     evaluation compare base head --allow-same --limit view.p50=50% --vary vars.tag --json --junit junit.xml
-    evaluation run veil.toml --set repeat=2 --out experiment
+    evaluation run veil.toml --set repeat=2 --output experiment
     evaluation resume experiment/* --json $watch
     evaluation regress named.toml --base vars.defect=a --head vars.defect=b $output --allow-same --at-most 2 --order 2 \
         --others 100 --driver process --set load.timeout=5s --limit search.p50=50% --vary vars.tag --junit junit.xml

@@ -105,7 +105,7 @@ fn no_cell_is_a_formula() {
     let made = std::process::Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .arg("overlay")
         .args([small.path(), small.path()])
-        .arg("--out")
+        .arg("--output")
         .arg(&out)
         .output()
         .unwrap();

@@ -142,7 +142,7 @@ fn an_overlay_is_written_through_no_link_either() {
         std::process::Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .arg("overlay")
             .args([small.path(), small.path()])
-            .arg("--out")
+            .arg("--output")
             .arg(&out)
             .output()
             .unwrap()

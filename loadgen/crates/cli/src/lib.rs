@@ -111,7 +111,7 @@ pub struct RunArgs {
     #[command(flatten)]
     pub scenario: ScenarioArgs,
     /// The folder in which the run directory is created.
-    #[arg(short, long, alias = "out", default_value = "reports", value_name = "DIR")]
+    #[arg(short, long, default_value = "reports", value_name = "DIR")]
     pub output: PathBuf,
     /// Whether and where the run is watched.
     #[command(flatten)]

@@ -57,8 +57,7 @@ impl ScenarioText {
     }
 
     fn shipped(name: &str) -> Result<Self, ScenarioError> {
-        let current = shipped::ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, new)| *new);
-        let Some((_, text)) = shipped::ALL.iter().find(|(known, _)| *known == current) else {
+        let Some((_, text)) = shipped::ALL.iter().find(|(known, _)| *known == name) else {
             let names: Vec<&str> = shipped::ALL.iter().map(|(name, _)| *name).collect();
             let reason = format!("it is neither a file nor a shipped scenario: {}", names.join(", "));
             return Err(cannot(Path::new(name), io::Error::new(io::ErrorKind::NotFound, reason)));

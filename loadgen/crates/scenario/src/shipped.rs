@@ -18,10 +18,6 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "failover-power" "machine-chaos" "power-cut-all" "throughput"
 };
 
-/// Deprecated names, each with the current one. In the folder, they are symbolic links.
-pub(crate) const ALIASES: &[(&str, &str)] =
-    &[("worlds", "simulated-chaos"), ("short-worlds", "simulated-chaos-short")];
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
@@ -35,7 +31,7 @@ mod tests {
         let files =
             folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
         let files: Vec<_> = files.collect();
-        assert_eq!(files.len(), ALL.len() + ALIASES.len());
+        assert_eq!(files.len(), ALL.len());
         for file in files {
             let by_name = ScenarioText::open(Path::new(file.file_stem().unwrap())).unwrap();
             assert_eq!(by_name.as_str(), std::fs::read_to_string(&file).unwrap());

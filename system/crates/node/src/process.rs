@@ -80,8 +80,6 @@ struct Listening<'a> {
     member: &'a Member,
     #[serde(skip_serializing_if = "Option::is_none")]
     http: Option<&'a str>,
-    /// The first release's name of `cluster`.
-    peer: &'a str,
 }
 
 /// Runs the node of this configuration file until SIGTERM, SIGINT or SIGQUIT, or until its terminal is closed.
@@ -170,7 +168,7 @@ pub fn run_published(
         let founding = Founding::of(&config, listening);
         let node = Node::start_all(config.clone(), environment, held_at, founding, client_runtimes).await?;
         executor::spawn(record_once_led(config.clone(), node.consensus.clone()));
-        let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
+        let listening = Listening { member: node.member(), http: node.http() };
         veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
         if let Some(wanted) = published(config.id)

@@ -88,7 +88,8 @@ impl<'de> Deserialize<'de> for ImageId {
 pub type NodeId = u64;
 
 /// A member of the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a member")]
 pub struct Member {
     /// The node ID.
     pub id: NodeId,

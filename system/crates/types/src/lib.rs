@@ -4,7 +4,6 @@
 
 pub mod certificate;
 pub mod codec;
-pub mod deprecated;
 mod escape;
 mod id;
 mod media;

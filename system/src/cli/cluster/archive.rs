@@ -89,15 +89,18 @@ impl Archive {
             files.insert(name, bytes);
         }
         let dump = files.remove(DUMP);
-        let text = |name: &str| files.get(name).map(|bytes| veil_types::text::decode_lines(bytes).context(name.to_owned()));
+        let text = |name: &str| {
+            files.get(name).map(|bytes| veil_types::text::decode_lines(bytes).context(name.to_owned()))
+        };
         let need = |name: &str| text(name).with_context(|| format!("{OTHER}: it has no {name}"))?;
         let mut index: Value = serde_json::from_str(&need(INDEX)?).context(INDEX)?;
         let mut field = |name| index.get_mut(name).map(Value::take).unwrap_or_default();
         FORMAT.check(serde_json::from_value(field("version")).context(INDEX)?)?;
         let members: Vec<Member> = serde_json::from_value(field("members")).context(INDEX)?;
         anyhow::ensure!(!members.is_empty(), "{INDEX} has no members");
-        let configs =
-            members.iter().filter_map(|Member { id, .. }| Some(text(&format!("n{id}/{CONFIG}"))?.map(|text| (*id, text))));
+        let configs = members
+            .iter()
+            .filter_map(|Member { id, .. }| Some(text(&format!("n{id}/{CONFIG}"))?.map(|text| (*id, text))));
         Ok(Self {
             authority: AuthorityPem { certificate: need(AUTHORITY)?, key: need(AUTHORITY_KEY)? },
             keys: ClusterKeys::from_text(&need(CLUSTER_KEY)?).context(CLUSTER_KEY)?,

@@ -11,7 +11,10 @@ use std::{
 use anyhow::Context;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{AuthorityPem, ClusterKeys, Issued};
-use veil_env::files::{secret, text::{read_pem, read_toml}};
+use veil_env::files::{
+    secret,
+    text::{read_pem, read_toml},
+};
 use veil_types::{Member, NodeId, text};
 use veil_wire::tls::Certificate;
 
@@ -100,7 +103,9 @@ impl<'a> Handout<'a> {
     }
 
     pub(super) fn authority(&self) -> anyhow::Result<AuthorityPem> {
-        let [key, certificate] = [AUTHORITY_KEY, AUTHORITY].map(|file| self.0.join(file)).map(|path| read_pem(&path, LIMIT).with_context(|| shown(&path)));
+        let [key, certificate] = [AUTHORITY_KEY, AUTHORITY]
+            .map(|file| self.0.join(file))
+            .map(|path| read_pem(&path, LIMIT).with_context(|| shown(&path)));
         Ok(AuthorityPem { certificate: certificate?, key: key? })
     }
 

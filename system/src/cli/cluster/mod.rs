@@ -135,8 +135,7 @@ pub struct InitArgs {
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// The number of nodes, all on this machine's loopback interface.
-    // Scripts may still use its earlier name.
-    #[arg(long, alias = "nodes", value_name = "N")]
+    #[arg(long, value_name = "N")]
     #[arg(default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=99))]
     size: u64,
     /// Place the nodes on these hosts instead of this machine: one name or IP address per node, separated by
@@ -287,7 +286,7 @@ fn add_node(AddNodeArgs { folder, id, host, made }: &AddNodeArgs) -> anyhow::Res
     let config = shown(&path.join("node.toml"));
     let text = format!("{}: start it with `veil node --config {config}`, then `{add}`", shown(&path));
     let json = json!({ "id": id, "folder": in_json(&path), "client": client, "cluster": cluster });
-    say_made(made, text, &veil_types::deprecated::with_peer(json))
+    say_made(made, text, &json)
 }
 
 /// Creates the folder of a cluster on this machine, as described at [`InitArgs`].

@@ -16,7 +16,7 @@ use veil_user::{
     split_note,
 };
 
-use super::{export::Naming, queue::submit_all, view};
+use super::{queue::submit_all, view};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
     images::queue::or_queue,
@@ -55,9 +55,6 @@ enum AlbumCommand {
         /// Where to write the photos. It is made if it is missing.
         #[arg(short, long, value_name = "FOLDER", default_value = ".")]
         output: PathBuf,
-        /// How to name the files. Photos are recognised under either name.
-        #[arg(long, value_name = "STYLE", default_value = "short", env = "VEIL_ALBUM_NAMES")]
-        names: Naming,
     },
     /// Show who may view your album, and who has viewed it.
     Show {
@@ -189,9 +186,9 @@ impl Named {
 pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
     match args.command {
         AlbumCommand::List { who } => list(&who).await,
-        AlbumCommand::View { of, from, output, names } => {
+        AlbumCommand::View { of, from, output } => {
             let me = of.who.logged_in().await?;
-            view::album(&me, &of.among(&me, from.as_ref()).await?, &output, names, of.who).await
+            view::album(&me, &of.among(&me, from.as_ref()).await?, &output, of.who).await
         }
         AlbumCommand::Show { of } => show(&of).await,
         AlbumCommand::Add { of, images: named } => {

@@ -6,7 +6,6 @@ use std::{
     path::Path,
 };
 
-use clap::ValueEnum;
 use veil_directory::Listing;
 use veil_peer::transfer::file_name;
 use veil_types::ImageId;
@@ -14,15 +13,6 @@ use veil_user::{Album, split_title};
 
 /// How many of the last, random digits of its id a name has. Titles repeat and change, so they do not identify a photo.
 const TAG_LEN: usize = 6;
-
-/// How the files of an album are named.
-#[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
-pub(super) enum Naming {
-    /// The photo's name or number, and six digits of its id
-    Short,
-    /// The photo's name and its whole id, as up to 0.1.3
-    Id,
-}
 
 fn tag(text: &str) -> Option<&str> {
     text.get(text.len().checked_sub(TAG_LEN)?..)
@@ -36,11 +26,10 @@ fn tagged(image: ImageId, words: &str) -> String {
 }
 
 /// The names for the photos of an album. Those without a name of their own are numbered, as on the page.
-pub(super) fn names(album: &Album, naming: Naming) -> impl Iterator<Item = (&Listing, String)> {
+pub(super) fn names(album: &Album) -> impl Iterator<Item = (&Listing, String)> {
     let width = album.photos.len().to_string().len().max(3);
     let mut number = 0;
     album.photos.iter().map(move |line| match split_title(&line.title).1 {
-        name if naming == Naming::Id => (line, file_name(line.image, without_extension(name))),
         "" => {
             number += 1;
             // A longer name could push out the number.

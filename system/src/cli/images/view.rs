@@ -22,7 +22,7 @@ use veil_types::{ImageId, count_of};
 use veil_user::{Album, LoggedIn, Sight, UserError};
 
 use super::{
-    export::{self, Exported, Naming},
+    export::{self, Exported},
     show::Show,
 };
 use crate::cli::{
@@ -164,13 +164,7 @@ pub(crate) async fn run(args: ViewArgs) -> anyhow::Result<()> {
 }
 
 /// Opens each photo of an album into a folder, except those that are there already.
-pub(super) async fn album(
-    me: &LoggedIn,
-    album: &Album,
-    folder: &Path,
-    naming: Naming,
-    who: UserArgs,
-) -> anyhow::Result<()> {
+pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: UserArgs) -> anyhow::Result<()> {
     let args = ViewArgs { sealed: None, output: None, force: ForceArgs::default(), show: false, who };
     anyhow::ensure!(folder.as_os_str() != STANDARD, "-: an album needs a folder, not standard output");
     let files = sealed_files(me)?;
@@ -178,7 +172,7 @@ pub(super) async fn album(
     let (mut present, mut failed) = (0, 0);
     let known = album.photos.iter().map(|line| line.image).chain(files.keys().copied());
     let exported = Exported::read(folder, known).with_context(|| shown(folder))?;
-    for (line, name) in export::names(album, naming) {
+    for (line, name) in export::names(album) {
         if exported.has(line.image, line.length) {
             present += 1;
             continue;

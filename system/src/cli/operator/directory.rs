@@ -125,7 +125,8 @@ pub(crate) async fn loadable_dump(client: &Client, timeout: Duration) -> anyhow:
 async fn load(LoadArgs { file, resume, views, cluster }: LoadArgs) -> anyhow::Result<()> {
     let name = || shown(&file);
     let json = read_file(&file, DUMP_LIMIT)?;
-    let backup = FullDump::parse(veil_types::text::decode(&json).with_context(name)?.as_bytes()).with_context(name)?;
+    let backup =
+        FullDump::parse(veil_types::text::decode(&json).with_context(name)?.as_bytes()).with_context(name)?;
     drop(json);
     let loaded = load_dump(&cluster.client()?, backup, resume, views.chosen(), cluster.timeout).await;
     let Loaded { records, restored } = match loaded {

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use veil_types::{Member, NodeId, deprecated::with_peer};
+use veil_types::{Member, NodeId};
 
 use crate::cli::ClusterArgs;
 
@@ -49,7 +49,7 @@ async fn show(cluster: ClusterArgs) -> anyhow::Result<()> {
     let (term, leader) = cluster.client()?.leader().deadline(cluster.deadline()).await?;
     let Member { id, client, .. } = &leader;
     let text = format!("node {id} at {client} leads, in term {term}");
-    cluster.print(text, with_peer(json!({ "leader": leader, "term": term })))?;
+    cluster.print(text, json!({ "leader": leader, "term": term }))?;
     Ok(())
 }
 
@@ -58,6 +58,6 @@ async fn transfer(TransferArgs { to, cluster }: TransferArgs) -> anyhow::Result<
     let (_, before) = client.leader().deadline(deadline).await?;
     let leader = client.operator().transfer_leadership(to).deadline(deadline).await?;
     let text = format!("node {} leads, after node {}", leader.id, before.id);
-    cluster.done(text, with_peer(json!({ "before": before, "leader": leader })))?;
+    cluster.done(text, json!({ "before": before, "leader": leader }))?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 use veil_env::network::address;
-use veil_types::{Member, NodeId, deprecated::with_peer};
+use veil_types::{Member, NodeId};
 
 use crate::cli::{ClusterArgs, say, say_json};
 
@@ -40,8 +40,7 @@ struct AddArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
     client: String,
     /// The address for other nodes.
-    // Scripts may still use its earlier name.
-    #[arg(long, alias = "peer", value_name = "HOST:PORT", value_parser = address::parse)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
     cluster: String,
     /// Add a learner: a node without a vote, which seals images and answers reads. Add it again without this option to
     /// give it a vote.
@@ -73,7 +72,7 @@ pub(crate) async fn run(args: MemberArgs) -> anyhow::Result<()> {
 async fn list(ListArgs { cluster }: ListArgs) -> anyhow::Result<()> {
     let members = cluster.client()?.operator().members().deadline(cluster.deadline()).await?;
     if cluster.json {
-        return Ok(say_json(&with_peer(json!(members)))?);
+        return Ok(say_json(&json!(members))?);
     }
     say(format_args!("{:>4}  {:21}  {:21}  ROLE", "NODE", "CLIENTS", "NODES"))?;
     for role in members {

@@ -58,7 +58,7 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
             }),
             Err(error) => json!({ "address": address, "error": plain(&error.to_string()) }),
         });
-        say_json(&veil_types::deprecated::with_peer(rows.collect()))?;
+        say_json(&rows.collect::<serde_json::Value>())?;
     } else {
         say(format_args!(
             "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}  {:>8}  {:>8}  {:>7}  CLUSTER",

@@ -186,8 +186,7 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let me = session(&who, Relogin::AtStart).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
-    let settings =
-        Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, watch };
+    let settings = Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, watch };
     keep(me, settings, args.quota, &who, |_| {}).await
 }
 

@@ -52,7 +52,7 @@ pub(crate) struct SendArgs {
     images: Vec<OsString>,
     /// Grant a user this many views of each image. Can be given several times. Without it, an image goes to all users who
     /// have views left.
-    #[arg(long, alias = "for", value_name = "USER=VIEWS", value_parser = seal::parse_grant)]
+    #[arg(long, value_name = "USER=VIEWS", value_parser = seal::parse_grant)]
     to: Vec<(UserName, u32)>,
     /// Let viewers learn where the photos were taken. By default, a photo that has a location is sealed without it, and
     /// without its other metadata.

@@ -263,7 +263,9 @@ fn read_invitation() -> anyhow::Result<String> {
         let count = input.read_until(b'\n', &mut bytes).context("standard input")?;
         // A line of UTF-16 may end within a character.
         let read = veil_types::text::decode_lines(&bytes);
-        let is_whole = read.as_ref().is_ok_and(|read| read.parse::<Invitation>().is_ok() || read.parse::<PairingCode>().is_ok());
+        let is_whole = read
+            .as_ref()
+            .is_ok_and(|read| read.parse::<Invitation>().is_ok() || read.parse::<PairingCode>().is_ok());
         if is_whole || count == 0 || input.get_ref().is_terminal() {
             return read.context("standard input");
         }

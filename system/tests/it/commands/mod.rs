@@ -3,7 +3,6 @@
 
 mod away;
 mod backups;
-mod deprecated;
 mod examples;
 mod joining;
 mod model;

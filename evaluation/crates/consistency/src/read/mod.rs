@@ -2,7 +2,10 @@
 
 mod syntax;
 
-use std::{borrow::Cow, io::{self, Read}};
+use std::{
+    borrow::Cow,
+    io::{self, Read},
+};
 
 use serde_json::{Map, Value};
 
@@ -72,9 +75,13 @@ fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, ReadError> {
     let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
     // UTF-16 without a mark can be valid UTF-8.
     let zero = text.bytes().take(2).position(|byte| byte == 0);
-    let Some(at) = zero.or_else(|| is_malformed.then(|| text.find(char::REPLACEMENT_CHARACTER))?) else { return Ok(text) };
+    let Some(at) = zero.or_else(|| is_malformed.then(|| text.find(char::REPLACEMENT_CHARACTER))?) else {
+        return Ok(text);
+    };
     let column = 1 + text[..at].chars().rev().take_while(|c| *c != '\n').count();
-    let problem = format!("column {column} is neither UTF-8, nor UTF-16 with a byte order mark; save the file as UTF-8");
+    let problem = format!(
+        "column {column} is neither UTF-8, nor UTF-16 with a byte order mark; save the file as UTF-8"
+    );
     Err(ReadError::Syntax { line: 1 + text[..at].matches('\n').count() as u32, problem })
 }
 

@@ -41,10 +41,7 @@ fn every_format_is_read_in_every_encoding() {
         let windows = format!("\u{feff}{}", file.replace('\n', "\r\n"));
         let utf16 =
             |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-        let wide = [
-            utf16(&windows, u16::to_le_bytes),
-            utf16(&windows, u16::to_be_bytes),
-        ];
+        let wide = [utf16(&windows, u16::to_le_bytes), utf16(&windows, u16::to_be_bytes)];
         for bytes in [file.into(), windows.into_bytes()].into_iter().chain(wide) {
             let analysis = judge_file(&bytes, Model::CasRegister);
             assert_eq!(analysis.summary, "not linearizable (1); 2 of 2 operations checked", "{file}");

@@ -59,9 +59,6 @@ pub fn main(mut args: RunArgs, json: bool, junit: Option<&Path>) -> anyhow::Resu
     for note in &plan.notes {
         console::aside(format_args!("note: {}", escape::line(note)));
     }
-    if std::mem::take(&mut options.watch.abort_on_fail) {
-        console::aside("warning: --abort-on-fail has no effect: steps above the capacity are meant to fail");
-    }
     let folder = make_folder(&options.out, &format!("{}-capacity", options.name), SystemTime::now())?;
     options.out = folder.join(STEPS);
     options.latencies = false;

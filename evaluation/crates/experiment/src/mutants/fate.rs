@@ -38,7 +38,7 @@ pub(super) fn of(
     let seeds = args.simulations.or(scene.is_simulated().then_some(SIMULATED));
     let mut command = this_program();
     command.arg("--quiet").arg(if seeds.is_some() { "simulate" } else { "run" });
-    command.arg(file(scene)).arg("--json").arg("--out").arg(&out);
+    command.arg(file(scene)).arg("--json").arg("--output").arg(&out);
     match mutant {
         Some(mutant) => command.env(VARIABLE, mutant.name()),
         None => command.env_remove(VARIABLE),

@@ -24,16 +24,10 @@ pub struct MutantsArgs {
     names: Vec<Mutant>,
     /// Plant each bug in N simulated runs, and count those that break. Without names, these are the bugs that show when nodes
     /// crash.
-    #[arg(long, alias = "worlds", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     simulations: Option<u64>,
     /// Where mutants.md, mutants.csv and a folder for the runs of each bug are written; made if missing.
-    #[arg(
-        short = 'o',
-        long = "output",
-        alias = "out",
-        value_name = "DIR",
-        default_value = "reports/mutants"
-    )]
+    #[arg(short = 'o', long = "output", value_name = "DIR", default_value = "reports/mutants")]
     out: PathBuf,
     /// List the bugs, and run none.
     #[arg(long, conflicts_with = "simulations")]
@@ -214,7 +208,6 @@ enum Witness {
     /// A node that has ended by itself.
     Node,
     /// Simulations: in how many of them something was found.
-    #[serde(rename = "worlds")]
     Simulated,
 }
 
@@ -224,7 +217,7 @@ impl Witness {
             Self::Check => "check",
             Self::Limit => "limit",
             Self::Node => "node",
-            Self::Simulated => "worlds",
+            Self::Simulated => "simulated",
         }
     }
 }
@@ -313,10 +306,7 @@ fn plant(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
         console::aside(format_args!("{}: {}, {} s", row.mutant, table::fate(&row.fate), row.seconds));
         rows.push(row);
         // Written after each bug, so that an interrupted run leaves its results.
-        let seeds = args.simulations.map(|count| table::seeds(&rows, count));
-        // `worlds.md` is the deprecated name.
-        let seeds =
-            seeds.into_iter().flat_map(|text| [("simulations.md", text.clone()), ("worlds.md", text)]);
+        let seeds = args.simulations.map(|count| ("simulations.md", table::seeds(&rows, count)));
         let tables = [("mutants.md", table::markdown(&rows)), ("mutants.csv", table::csv(&rows))];
         for (name, text) in tables.into_iter().chain(seeds) {
             let path = args.out.join(name);

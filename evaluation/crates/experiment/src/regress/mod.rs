@@ -92,7 +92,7 @@ enum RegressCommand {
     #[command(hide = true)]
     PreparedRun {
         scenario: PathBuf,
-        #[arg(long)]
+        #[arg(long = "output")]
         out: PathBuf,
     },
 }
@@ -168,7 +168,7 @@ struct RunnerArgs {
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_set)]
     set: Vec<(String, String)>,
     /// The folder in which a folder with all runs and results is created.
-    #[arg(short = 'o', long = "output", alias = "out", value_name = "DIR", default_value = "reports")]
+    #[arg(short = 'o', long = "output", value_name = "DIR", default_value = "reports")]
     out: PathBuf,
 }
 
@@ -233,11 +233,10 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         [true, true] => {
             let has_options =
                 args.calibration.is_some() || runner_args.driver.is_some() || !runner_args.set.is_empty();
-            if !args.scenarios.is_empty() || has_options {
-                console::aside(
-                    "warning: recorded runs are compared as they are: scenarios, --calibration, --driver and --set have no effect",
-                );
-            }
+            anyhow::ensure!(
+                args.scenarios.is_empty() && !has_options,
+                "recorded runs are compared as they are: leave out scenarios, --calibration, --driver and --set"
+            );
             return compare([Path::new(base), Path::new(head)], judging);
         }
         [false, false] => {}

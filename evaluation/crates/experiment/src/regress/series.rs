@@ -107,7 +107,7 @@ fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::
     let before: BTreeSet<PathBuf> = finished().into_iter().collect();
     fs::create_dir_all(out).with_context(|| out.display().to_string())?;
     // In a group of its own, it does not get Ctrl-C.
-    command.arg("--out").arg(out).process_group(0);
+    command.arg("--output").arg(out).process_group(0);
     let ended = interrupts.run(command);
     if ended.is_err() {
         let begun = fs::read_dir(out)?.flatten().map(|entry| entry.path());

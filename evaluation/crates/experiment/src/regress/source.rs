@@ -8,7 +8,7 @@ use loadgen_scenario::{Scenario, node, secrets::Secrets};
 use super::{build, git::Repository, plan::RepeatedScenario, same};
 use crate::runs::run_folders;
 
-/// Both programs record a run when they are called with `run SCENARIO --out DIR`. Only the second one can simulate a
+/// Both programs record a run when they are called with `run SCENARIO --output DIR`. Only the second one can simulate a
 /// cluster.
 const PROGRAMS: [&str; 2] = ["loadgen", "evaluation"];
 /// The length of an abbreviated commit hash.

@@ -352,7 +352,7 @@ impl Stage {
         Ok(())
     }
 
-    /// The command that makes one run of a side. It still needs `--out`.
+    /// The command that makes one run of a side. It still needs `--output`.
     pub(super) fn command(
         &mut self,
         side: usize,

@@ -62,7 +62,7 @@ pub struct SimulateArgs {
     #[arg(long, conflicts_with_all = ["vary_load", "liveness"])]
     backlog: bool,
     /// The folder in which the run directory is created.
-    #[arg(short, long, alias = "out", default_value = "reports", value_name = "DIR")]
+    #[arg(short, long, default_value = "reports", value_name = "DIR")]
     output: PathBuf,
     /// Print the result as JSON.
     #[arg(long)]

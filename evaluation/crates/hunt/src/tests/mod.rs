@@ -434,18 +434,23 @@ fn wrong_settings_of_a_hunt_are_refused() {
 }
 
 #[test]
-fn options_that_a_hunt_cannot_honour_change_nothing() {
+fn options_that_a_hunt_cannot_honour_are_refused() {
     let base = |options| request(STORE, &format!("--seed 1 --limit memory<1GB {options}")).unwrap().0.base;
     assert_eq!(base("").pass.limits.len(), 1);
+    assert_eq!(base("--no-faults").to_toml(), base("").to_toml());
     for options in [
-        "--no-faults",
         "--fault kill:n1@1s+1s",
         "--limit failed==0",
         "--prometheus 127.0.0.1:1",
         "--set pass.implied=['recovered']",
     ] {
-        assert_eq!(base(options).to_toml(), base("").to_toml(), "{options}");
+        let refused = request(STORE, options).err().unwrap();
+        assert!(refused.starts_with(options.split(' ').next().unwrap()), "{refused}");
+        assert!(refused.contains(" would have no effect: "), "{refused}");
     }
+    let (alone, faults) = request(STORE, "--set cluster.nodes=1 --only kill,partition").unwrap();
+    let refused = faults.choose(&Inventory::new(&alone.base.cluster), true).unwrap_err().to_string();
+    assert!(refused.starts_with("cannot inject partition: "), "{refused}");
 }
 
 #[test]

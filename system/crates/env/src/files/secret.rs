@@ -101,7 +101,9 @@ fn beside(path: &Path, text: &str, mode: u32) -> io::Result<TemporaryFile> {
 
 /// Reads a file that [`create`] has written.
 pub fn read(file: &File, path: &Path) -> Result<String, FileError> {
-    text::take(file, LIMIT).and_then(|bytes| Ok(veil_types::text::decode_lines(&bytes)?)).map_err(FileError::at(path))
+    text::take(file, LIMIT)
+        .and_then(|bytes| Ok(veil_types::text::decode_lines(&bytes)?))
+        .map_err(FileError::at(path))
 }
 
 #[cfg(test)]

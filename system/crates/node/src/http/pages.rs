@@ -9,7 +9,6 @@ use hyper::{
     header::{ALLOW, CONTENT_TYPE, HeaderValue},
 };
 use serde_json::json;
-use veil_types::deprecated::with_peer;
 use veil_wire::{alarm::ActiveAlarm, connections::Connections};
 
 use super::Page;
@@ -68,7 +67,7 @@ impl Pages {
             Ok(mut status) => {
                 status["versions"] = json!(self.service.version.own());
                 status["timing"] = json!(self.service.consensus.timing());
-                page(StatusCode::OK, JSON, with_peer(status).to_string().into_bytes())
+                page(StatusCode::OK, JSON, status.to_string().into_bytes())
             }
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
         }

@@ -395,7 +395,8 @@ async fn reach(
     let connect = move |address: String| async move {
         let (name, listener) = of_one(&address);
         let began = Instant::now();
-        let stream = timeout(CONNECT, network.dial(listener)).await.map_err(|_| SourceError::Silent(CONNECT))??;
+        let stream =
+            timeout(CONNECT, network.dial(listener)).await.map_err(|_| SourceError::Silent(CONNECT))??;
         is_underway.store(true, Ordering::Relaxed);
         // One round trip for TLS, and one for the hello.
         let limit = CONNECT + 2 * RoundTrip::after(None, began.elapsed()).bound();

@@ -101,7 +101,9 @@ mod tests {
 
     #[test]
     fn every_editor_gives_the_same_text_and_can_be_appended_to() {
-        for (encoding, mark) in [(UTF_8, ""), (UTF_8, "\u{feff}"), (UTF_16LE, "\u{feff}"), (UTF_16BE, "\u{feff}")] {
+        for (encoding, mark) in
+            [(UTF_8, ""), (UTF_8, "\u{feff}"), (UTF_16LE, "\u{feff}"), (UTF_16BE, "\u{feff}")]
+        {
             for end in ["\n", "\r\n", "\r"] {
                 let unended = encode(encoding, &format!("{mark}a \u{e9}{end}\u{1f600}"));
                 assert_eq!(decode_lines(&unended).unwrap(), "a \u{e9}\n\u{1f600}");

@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn strings_and_comments_may_have_any_punctuation_and_are_not_blamed() {
-        for text in ["a = \"“x” –\" # “–\nb = '’'\n", "a = \"it’s\" b # “", "a = \"’\"\nb ="] {
+        for text in ["a = \"“x” –\" # “–\nb = '’'\n", "a = \"it’s\" b # “", "a = \"’\"\nb ="]
+        {
             assert_eq!(decode_toml(text.as_bytes()).unwrap(), text);
         }
     }

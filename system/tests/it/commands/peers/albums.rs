@@ -135,12 +135,7 @@ fn opened_photos_have_readable_names_and_are_recognised_after_the_album_has_chan
     done(&scene, "withdraw a.png --user anna");
     done(&scene, "album rename Trip Alps --user anna");
     done(&scene, "album view Alps -o out --user ben");
-    done(&scene, "album view Alps -o out --names id --user ben");
     assert_eq!(scene.images("ben"), [Some(2); 2]);
-
-    done(&scene, "album view Alps -o ids --names id --user ben");
-    let expected = [format!("{}.opened.png", images[1]), format!("lake {}.opened.png", images[2])];
-    assert_eq!(scene.names(&scene.at("ids")), expected);
 }
 
 #[test]

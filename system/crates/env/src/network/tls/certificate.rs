@@ -15,7 +15,10 @@ use rustls::{
     sign::CertifiedKey,
 };
 use veil_types::certificate::Fingerprint;
-use veil_types::{NodeId, text::{NotText, decode_pem}};
+use veil_types::{
+    NodeId,
+    text::{NotText, decode_pem},
+};
 
 use super::{
     PROVIDER,
