@@ -3,7 +3,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
-pub mod cluster;
+mod cluster;
 mod dev;
 mod help;
 mod hiding;

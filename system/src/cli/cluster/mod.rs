@@ -39,26 +39,6 @@ const CLUSTER_PORT: u64 = 7201;
 /// Create, maintain, back up and restore a cluster.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    #[command(flatten)]
-    Released(ClusterCommand),
-    Backup(backup::BackupArgs),
-    Restore(restore::RestoreArgs),
-}
-
-impl Command {
-    pub(super) fn run(self) -> anyhow::Result<()> {
-        match self {
-            Self::Released(command) => run(&command),
-            Self::Backup(args) => super::block_on(backup::run(args)),
-            Self::Restore(args) => super::block_on(restore::run(args)),
-        }
-    }
-}
-
-// Programs may match on this enum, so new commands go into `Command`.
-#[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "a comment would replace the help of `veil cluster`")]
-pub enum ClusterCommand {
     /// Create a new cluster.
     ///
     /// Creates these files in DIR, which is for the operator of the cluster:
@@ -126,6 +106,8 @@ pub enum ClusterCommand {
     /// left, choose the one whose last entry has the highest term, and among these the highest index. The other
     /// nodes are no longer members: never start them with their old data folders.
     Recover(recover::RecoverArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
 }
 
 /// Options of `veil cluster init`.
@@ -190,24 +172,24 @@ pub struct AddNodeArgs {
     made: MadeArgs,
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// If files cannot be read or written, or exist already.
-pub fn run(command: &ClusterCommand) -> anyhow::Result<()> {
-    match command {
-        ClusterCommand::Init(args) => init(args),
-        ClusterCommand::Renew(args) => renew(args),
-        ClusterCommand::AddNode(args) => add_node(args),
-        ClusterCommand::AddKey(args) => rotate::add_key(args),
-        ClusterCommand::Rewrap(args) => rotate::rewrap(args),
-        ClusterCommand::DropKey(args) => rotate::drop_key(args),
-        ClusterCommand::Limits(args) => limits::run(args),
-        ClusterCommand::Registration(args) => registration::run(args),
-        ClusterCommand::List(args) => joined::list(args),
-        ClusterCommand::Use(args) => joined::make_current(args),
-        ClusterCommand::SetClock(args) => set_clock::set_clock(args),
-        ClusterCommand::Recover(args) => recover::recover(args),
+impl Command {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        match self {
+            Self::Init(args) => init(&args),
+            Self::Renew(args) => renew(&args),
+            Self::AddNode(args) => add_node(&args),
+            Self::AddKey(args) => rotate::add_key(&args),
+            Self::Rewrap(args) => rotate::rewrap(&args),
+            Self::DropKey(args) => rotate::drop_key(&args),
+            Self::Limits(args) => limits::run(&args),
+            Self::Registration(args) => registration::run(&args),
+            Self::List(args) => joined::list(&args),
+            Self::Use(args) => joined::make_current(&args),
+            Self::SetClock(args) => set_clock::set_clock(&args),
+            Self::Recover(args) => recover::recover(&args),
+            Self::Backup(args) => super::block_on(backup::run(args)),
+            Self::Restore(args) => super::block_on(restore::run(args)),
+        }
     }
 }
 

@@ -3,7 +3,6 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use veil_node::LISTENING;
 
 use crate::cli::{args::published::PublishedArgs, say};
 
@@ -14,8 +13,9 @@ use crate::cli::{args::published::PublishedArgs, say};
 /// once after SIGHUP.
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
-    #[command(flatten)]
-    node: NodeArgs,
+    /// The configuration file; see docs/reference/node-configuration.md.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
     /// Cap the cluster version at N, so that nodes can be rolled back to an older release; see
     /// docs/operating/upgrading.md.
     #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
@@ -24,33 +24,10 @@ pub(crate) struct ServeArgs {
     published: PublishedArgs,
 }
 
-/// The node to run.
-#[derive(Debug, Args)]
-pub struct NodeArgs {
-    /// The configuration file; see docs/reference/node-configuration.md.
-    #[arg(long, value_name = "FILE")]
-    pub config: PathBuf,
-}
-
-/// Serves until the node is stopped.
-///
-/// # Errors
-/// If it cannot start, or cannot go on.
-pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
-    serve(
-        &ServeArgs {
-            node: NodeArgs { config: args.config.clone() },
-            max_cluster_version: None,
-            published: PublishedArgs::default(),
-        },
-        LISTENING,
-    )
-}
-
 pub(crate) fn serve(args: &ServeArgs, listening: Duration) -> anyhow::Result<()> {
     let published = |id| args.published.address(id);
     Ok(veil_node::run_published(
-        &args.node.config,
+        &args.config,
         args.max_cluster_version,
         listening,
         &published,
