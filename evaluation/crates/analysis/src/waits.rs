@@ -372,7 +372,7 @@ impl<'a> Records<'a> {
     /// The scenario has slowed down a disk.
     fn slowed_disk(&self, (from_s, to_s): (f64, f64)) -> Finding {
         let disk =
-            self.run.scenario.cluster.slow_disk.filter(|disk| disk.sync.as_secs_f64() <= to_s - from_s)?;
+            self.run.scenario.cluster.slow_disk().filter(|disk| disk.sync.as_secs_f64() <= to_s - from_s)?;
         let delay = time(disk.sync.as_secs_f64() * 1e3);
         Some((Cause::NodeDisk, format!("cluster.slow_disk adds {delay} to each sync of n{}", disk.node)))
     }

@@ -170,7 +170,7 @@ fn why_refused(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static 
 
 /// Whether a wrong answer is a finding without the scenario's limits.
 fn judges_answers(scenario: &Scenario) -> bool {
-    let Some(custom) = scenario.cluster.custom.as_ref().filter(|_| !scenario.checks_history()) else {
+    let Some(custom) = scenario.cluster.user_system().filter(|_| !scenario.checks_history()) else {
         return true;
     };
     // A client program may report wrong answers as errors, and leave them to such a limit.

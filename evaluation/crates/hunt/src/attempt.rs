@@ -208,7 +208,7 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     let socket = Mutex::new(io::stdin().as_fd().try_clone_to_owned()?.into());
     rustix::stdio::dup2_stdin(File::open("/dev/null")?).map_err(io::Error::from)?;
     // The checks of built-in systems need the final state.
-    let can_peek = args.peek && usual.scenario.checks_history() && !usual.scenario.cluster.is_built_in();
+    let can_peek = args.peek && usual.scenario.checks_history() && !usual.scenario.system().keeps_directory;
     let next_check = can_peek.then(Instant::now).into();
     let written = usual.scenario.faults.iter().filter(|_| !args.ask);
     let kinds = Mutex::new(written.map(|fault| fault.kind.name()).collect());

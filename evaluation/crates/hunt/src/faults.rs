@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use loadgen_scenario::{
-    Cluster, Inventory, Obstacle, SystemProperties,
+    Cluster, Inventory, Obstacle,
     fault::{Capability, FaultKind},
 };
 
@@ -94,5 +94,5 @@ fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {
     let has_procedure = kind.capability() == Capability::Membership
         && cluster.node().is_some_and(|node| node.has_replacement());
     !kind.properties().destroys_data
-        || (cluster.nodes >= 3 && (SystemProperties::of(cluster.system).restores_lost_data || has_procedure))
+        || (cluster.nodes >= 3 && (cluster.system.properties().restores_lost_data || has_procedure))
 }

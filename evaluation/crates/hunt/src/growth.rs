@@ -120,7 +120,7 @@ impl Leak {
                 });
             }
         } else if self.suspicion.is_none()
-            && let Some(custom) = &scenario.cluster.custom
+            && let Some(custom) = scenario.cluster.user_system()
         {
             self.vars = custom.vars();
             // Under faults, waiting requests pile up.

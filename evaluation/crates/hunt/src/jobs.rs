@@ -67,7 +67,7 @@ fn may_share_state(scenario: &Scenario) -> bool {
         Source::Commands => !node.uses_data_folder(),
         Source::Image(_) => false,
     });
-    is_shared || cluster.is_running() || cluster.driver == Driver::Hosts || cluster.store.is_some()
+    is_shared || cluster.is_running() || cluster.driver == Driver::Hosts || cluster.store().is_some()
 }
 
 fn cpu_ticks() -> Option<[u64; 2]> {

@@ -14,7 +14,7 @@ use loadgen_console as console;
 use loadgen_record::{properties::Status, quantity::counted};
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
-    Arrival, Custom, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, client::Driving,
+    Arrival, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, UserSystem, client::Driving,
 };
 use toml::{Table, Value};
 use veil_env::files::{Existing, write_whole};
@@ -126,7 +126,7 @@ impl Rules {
     pub(crate) fn add_to(&self, scenario: &Scenario) -> Result<Scenario> {
         let mut tables = self.tables.clone();
         if let Some((custom, rules)) =
-            scenario.cluster.custom.as_ref().zip(tables.get_mut("rule").and_then(Value::as_table_mut))
+            scenario.cluster.user_system().zip(tables.get_mut("rule").and_then(Value::as_table_mut))
         {
             let taken = Vec::from_iter(
                 custom
@@ -196,7 +196,7 @@ fn warn(outcome: &Outcome) {
 }
 
 /// Whether a request, or a step of a flow, may change something.
-fn writes(custom: &Custom, name: &str) -> bool {
+fn writes(custom: &UserSystem, name: &str) -> bool {
     let Driving::Http(requests) = &custom.client.driving else { return true };
     let may_write = |name: &str| requests.get(name).is_none_or(|request| request.may_write());
     custom.client.flow(name).map_or_else(|| may_write(name), |flow| flow.requests().any(may_write))
@@ -204,7 +204,7 @@ fn writes(custom: &Custom, name: &str) -> bool {
 
 /// The scenario of the first or the second copy. Each has another mix and seed, and neither has the user's own checks.
 fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Scenario> {
-    let Some(custom) = &base.cluster.custom else {
+    let Some(custom) = base.cluster.user_system() else {
         return Err(HuntError::NothingLearned(
             "rules are learned from your own system, which [node] describes".to_owned(),
         ));
@@ -232,11 +232,9 @@ fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Sc
             let exits = custom.client.flow(name(operation)).map_or(0, |flow| flow.exits.len());
             needed = needed.max(ARRIVALS.max(2.0 * exits as f64 / ABANDON) / own);
         }
-        scenario
-            .cluster
-            .custom
-            .iter_mut()
-            .for_each(|own| own.workload.keys = own.workload.keys.min(MAX_KEYS));
+        if let Some(workload) = scenario.cluster.workload_mut() {
+            workload.keys = workload.keys.min(MAX_KEYS);
+        }
     }
     let think = base.load.flows.values().map(|flow| flow.think).max().unwrap_or_default();
     let length = match base.load.arrival {

@@ -92,8 +92,8 @@ impl Plan {
         let is_set =
             ["workload.keys", "workload.operations_per_key"].iter().any(|key| settings.hunt.is_set(key));
         let may_vary = !is_set && self.scenario.checks_history();
-        if let Some(custom) = self.scenario.cluster.custom.as_mut().filter(|_| may_vary) {
-            (custom.workload.keys, custom.workload.operations_per_key) = contention;
+        if let Some(workload) = self.scenario.cluster.workload_mut().filter(|_| may_vary) {
+            (workload.keys, workload.operations_per_key) = contention;
         }
     }
 
@@ -124,7 +124,7 @@ impl Plan {
         for weight in load.mix.values_mut().filter(|_| varies_mix && rng.random_ratio(1, 3)) {
             *weight = (*weight * 4).min(1_000_000);
         }
-        let Some((custom, spec)) = cluster.custom.as_ref().zip(spec) else {
+        let Some((custom, spec)) = cluster.user_system().zip(spec) else {
             if !settings.is_option("load.clients") {
                 load.clients = load.clients.min(rng.random_range(8..=48) * load.generators);
             }

@@ -22,11 +22,11 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
                 "{}, {}{}",
                 m.driver,
                 loadgen_record::quantity::counted(m.nodes.len() as u64, "node"),
-                of_system(run.scenario.cluster.system)
+                of_system(&run.scenario.cluster.system)
             ),
         ),
     ];
-    if let Some(database) = &run.scenario.cluster.store {
+    if let Some(database) = run.scenario.cluster.store() {
         facts.push(("log", format!("in a database: {}", database.text())));
     }
     if let Some(version) = &m.server_version {
@@ -70,8 +70,8 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
 }
 
 /// The system that the nodes ran, unless it was Veil.
-fn of_system(system: System) -> String {
-    let SystemProperties { has_product_name, is_default, .. } = SystemProperties::of(system);
+fn of_system(system: &System) -> String {
+    let SystemProperties { has_product_name, is_default, .. } = system.properties();
     if has_product_name && !is_default { format!(" of {}", system.name()) } else { String::new() }
 }
 

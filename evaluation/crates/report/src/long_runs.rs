@@ -114,7 +114,6 @@ fn only_a_long_run_without_history_checks_goes_to_disk() {
     let hour = scenario.to_toml().replace("\"1s\", rate = 10", "\"1h\", rate = 60000");
     let hour = loadgen_scenario::Scenario::parse(&hour, "hour").unwrap();
     assert_eq!(hour.load.stages[0].operations(), 216e6);
-    scenario.cluster.custom = None;
-    scenario.cluster.system = loadgen_scenario::System::Veil;
+    scenario.cluster.system = loadgen_scenario::VeilSettings::default().into();
     assert_eq!(Storage::for_run(folder.path(), &scenario, &manifest), Storage::Memory);
 }

@@ -15,8 +15,8 @@ use loadgen_record::{
     write_events, write_node_samples, write_stage_samples,
 };
 use loadgen_scenario::{
-    Arrival, Cluster, Driver, Fault, Images, Load, NodeLimits, OperationKind, Origin, Pass, Scenario, Stage,
-    System, Target, When,
+    Arrival, Cluster, Fault, Images, Load, OperationKind, Origin, Pass, Scenario, Stage, Target,
+    VeilSettings, When,
 };
 
 pub use self::leader_kill::SyntheticRun;
@@ -97,23 +97,7 @@ pub fn fault(at_s: u64, target: Target) -> Fault {
 pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
     Scenario {
         seed: 42,
-        cluster: Cluster {
-            system: System::Veil,
-            custom: None,
-            nodes: 3,
-            workers: 0,
-            driver: Driver::Process,
-            hosts: Vec::new(),
-            tls: true,
-            limits: NodeLimits::default(),
-            slow_disk: None,
-            policy: loadgen_scenario::Policy("health"),
-            simulated_work: Duration::ZERO,
-            coordinator: Default::default(),
-            store: None,
-            programs: Default::default(),
-            distance: Default::default(),
-        },
+        cluster: Cluster::new(VeilSettings::default().into(), 3),
         load: Load {
             flows: Default::default(),
             clients: 256,

@@ -268,7 +268,7 @@ impl HttpArgs {
             );
             changes = ScenarioChange::to_running("--url", vec![address]);
         }
-        let custom = written.cluster.custom.as_ref();
+        let client = written.cluster.client();
         let mut set =
             |option: &str, key: &str, value: Value| changes.push(change(option, key, Edit::Set(value)));
         if let Some(time) = &self.max_time {
@@ -276,10 +276,10 @@ impl HttpArgs {
         }
         let mut headers = self.headers()?;
         if !headers.is_empty() {
-            for (name, value) in custom.iter().flat_map(|custom| &custom.client.http.headers) {
+            for (name, value) in client.iter().flat_map(|client| &client.http.headers) {
                 headers.entry(name.to_ascii_lowercase()).or_insert(value.source().into());
             }
-            for name in custom.iter().flat_map(|custom| &custom.client.http.omitted_headers) {
+            for name in client.iter().flat_map(|client| &client.http.omitted_headers) {
                 headers.entry(name).or_insert(false.into());
             }
             set("--header", "client.headers", headers.into());

@@ -9,7 +9,7 @@ use loadgen_console as console;
 use loadgen_har::{Reference, Replay};
 use loadgen_run::DryRun;
 use loadgen_scenario::{
-    Custom,
+    UserSystem,
     client::{Driving, Flow, NamedRequests},
     workload::Answer,
 };
@@ -28,7 +28,7 @@ pub(super) struct Comparison {
 }
 
 impl Comparison {
-    pub(super) fn new(file: &Path, custom: &Custom) -> anyhow::Result<Self> {
+    pub(super) fn new(file: &Path, custom: &UserSystem) -> anyhow::Result<Self> {
         let Driving::Http(requests) = &custom.client.driving else {
             anyhow::bail!("a recording can only be compared with flows of HTTP requests");
         };
@@ -74,7 +74,7 @@ impl Sent {
 /// Plays a scenario at one node.
 pub(super) struct Player<'a> {
     pub(super) system: &'a DryRun,
-    pub(super) custom: &'a Custom,
+    pub(super) custom: &'a UserSystem,
     pub(super) sent: &'a Sent,
     pub(super) comparison: Option<&'a Comparison>,
 }

@@ -8,7 +8,7 @@ use loadgen_console::{self as console, signals::Stops};
 use loadgen_record::properties::Property;
 use loadgen_run::{DryRun, Redaction, RunOptions};
 use loadgen_scenario::{
-    Custom, Inventory, Scenario, ScenarioText,
+    Inventory, Scenario, ScenarioText, UserSystem,
     client::Driving,
     workload::{Answer, ModelSpec, TrialStep},
 };
@@ -48,7 +48,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
     let text = ScenarioText::open(&file)?.with_default_stages();
     let scenario = text.scenario(&changes)?.settle()?;
-    let custom = scenario.cluster.custom.clone();
+    let custom = scenario.cluster.user_system().cloned();
     let custom = custom.with_context(|| {
         format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())
     })?;
@@ -107,13 +107,13 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
 
 async fn perform(
     options: &RunOptions,
-    custom: &Custom,
+    custom: &UserSystem,
     comparison: Option<&Comparison>,
     inventory: Inventory,
     redaction: &Redaction,
 ) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
-    let system = DryRun::start(options).await?;
+    let system = DryRun::start(options, custom).await?;
     let sent = Sent { start: system.start, requests: RefCell::default() };
     let performed = async {
         for member in system.cluster.members() {

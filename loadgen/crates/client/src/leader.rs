@@ -5,7 +5,7 @@ use std::{future::ready, pin::pin, sync::Arc, time::Duration};
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates};
 use loadgen_scenario::{
-    Custom,
+    UserSystem,
     node::{Address, Source},
     workload::Answer,
 };
@@ -60,7 +60,7 @@ impl Claims {
 
 impl Leaders {
     /// Begins to ask, with a client that does nothing else. Must be called on a tokio runtime.
-    pub fn follow(client: &Arc<CustomClient>, custom: &Custom) -> Self {
+    pub fn follow(client: &Arc<CustomClient>, custom: &UserSystem) -> Self {
         let nodes = vec![Default::default(); client.nodes()];
         let (claims, mut asking) =
             (Arc::new(Mutex::new(Claims { nodes, ..Claims::default() })), JoinSet::new());

@@ -23,7 +23,7 @@ use loadgen_cluster::{
     spec::Placement,
 };
 use loadgen_scenario::{
-    Custom,
+    UserSystem,
     client::{Driving, Flow, Timeouts},
     node::{Address, AddressError, Endpoint},
     secrets::Secrets,
@@ -275,7 +275,7 @@ impl CustomClient {
     ///
     /// # Errors
     /// If a template cannot be filled in, or a file that the client needs cannot be read.
-    pub fn new(custom: &Custom, nodes: u32, options: &ClientOptions) -> Result<Self, ClientError> {
+    pub fn new(custom: &UserSystem, nodes: u32, options: &ClientOptions) -> Result<Self, ClientError> {
         let of_node = |id: u32| {
             let address =
                 |name: &str| options.routes.get(&format!("n{id}:{name}"))?.parse::<SocketAddr>().ok();

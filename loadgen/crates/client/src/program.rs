@@ -18,7 +18,7 @@ use loadgen_cluster::{
     log::Log,
     sdk,
 };
-use loadgen_scenario::{Custom, workload::Answer};
+use loadgen_scenario::{UserSystem, workload::Answer};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -129,7 +129,7 @@ impl Pool {
         node: usize,
         launch: Launch,
         (processes, in_flight): (u32, u32),
-        custom: &Custom,
+        custom: &UserSystem,
         options: &ClientOptions,
         defect: Defect,
     ) -> Self {

@@ -188,7 +188,7 @@ fn an_idempotency_key_of_any_form_is_new_in_each_flow() {
         ];
         let text = convert(&har(&entries), None, None).unwrap().text;
         let scenario = Scenario::parse(&text, "a.toml").unwrap();
-        let values = &scenario.cluster.custom.as_ref().unwrap().client.flows["visit"].values;
+        let values = &scenario.cluster.user_system().unwrap().client.flows["visit"].values;
         assert_eq!(values.len(), 2, "{text}");
         for (_, template) in values {
             let first = template.render(&Value::Null).unwrap();
@@ -353,7 +353,7 @@ fn difference(id: u32, status: u16, text: &str) -> String {
         ),
     ]);
     let scenario = Scenario::parse(&convert(&recording, None, None).unwrap().text, "a.toml").unwrap();
-    let client = &scenario.cluster.custom.as_ref().unwrap().client;
+    let client = &scenario.cluster.user_system().unwrap().client;
     let Driving::Http(requests) = &client.driving else { unreachable!() };
     let steps = Vec::from_iter(client.flows["visit"].requests().map(|name| &requests[name]));
     let reference = Reference::new(&recording, &steps).unwrap();

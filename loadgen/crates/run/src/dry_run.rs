@@ -9,12 +9,16 @@ use std::{
 use loadgen_client::{Answered, CustomClient, Op};
 use loadgen_cluster::{Cluster, DriverError};
 use loadgen_record::{calls::CallRecord, properties::Property};
+use loadgen_scenario::UserSystem;
 use tokio::time::{Instant, sleep};
 
 use crate::{
     RunError, RunOptions,
     calls::Calls,
-    system::{SystemUnderTest as _, user_system::UserSystem},
+    system::{
+        SystemUnderTest as _,
+        user_system::{self, StartedUserSystem},
+    },
 };
 
 /// For how long the calls in the background are watched after the last request.
@@ -27,15 +31,15 @@ pub struct DryRun {
     /// The times of calls are relative to this.
     pub start: Instant,
     started: SystemTime,
-    system: UserSystem,
+    system: StartedUserSystem,
     calls: Option<Calls>,
     folder: PathBuf,
 }
 
 impl DryRun {
     /// Starts the nodes, with their files in the output folder.
-    pub async fn start(options: &RunOptions) -> Result<Self, RunError> {
-        let system = UserSystem::start(options, &options.out).await?;
+    pub async fn start(options: &RunOptions, described: &UserSystem) -> Result<Self, RunError> {
+        let system = user_system::start(options, described, &options.out).await?;
         let cluster =
             system.nodes().cluster.clone().ok_or_else(|| DriverError::new("no node was started"))?;
         let (start, started) = (Instant::now(), SystemTime::now());

@@ -56,7 +56,6 @@ pub use machine::describe as describe_machine;
 pub use options::RunOptions;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
 pub use redaction::Redaction;
-pub use start::Started;
 use tokio::sync::watch;
 pub use watching::WatchOptions;
 
@@ -104,7 +103,7 @@ async fn admit(mut options: RunOptions, stop: &watch::Receiver<bool>) -> Result<
     }
     available::check(&options.scenario)?;
     let mut interrupted = stop.clone();
-    if has_chaos && !options.scenario.cluster.is_built_in() {
+    if has_chaos && options.scenario.system().needs_inventory {
         tokio::select! {
             aimed = available::aim_chaos(&mut options.scenario, &options.program) => aimed?,
             _ = interrupted.wait_for(|stop| *stop) => return Err(RunError::Interrupted),

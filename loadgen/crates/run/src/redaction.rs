@@ -14,7 +14,7 @@ use loadgen_cluster::{
     sdk,
     work::{self, WorkFolder},
 };
-use loadgen_scenario::{Custom, Scenario};
+use loadgen_scenario::{Scenario, UserSystem};
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -32,13 +32,13 @@ impl Redaction {
     /// # Errors
     /// If the work folder cannot be created.
     pub fn new(scenario: &Scenario, run: &Path) -> Result<Self, RunError> {
-        let create = |custom: &Custom| {
+        let create = |custom: &UserSystem| {
             let folder = WorkFolder::create(run)?;
             DirBuilder::new().mode(0o700).create(sdk::root(run))?;
             custom.mask().register(run);
             Ok(folder)
         };
-        let work = scenario.cluster.custom.as_deref().map(create).transpose();
+        let work = scenario.cluster.user_system().map(create).transpose();
         let _work = work.map_err(|source| RunError::Folder { path: work::of(run), source })?;
         Ok(Self { run: run.to_owned(), _work })
     }
@@ -65,18 +65,18 @@ impl Drop for Redaction {
 /// Adds the secrets of a Compose project to those of its run.
 #[derive(Debug)]
 pub(crate) struct SecretDiscovery {
-    custom: Mutex<Custom>,
+    custom: Mutex<UserSystem>,
     project: ComposeOptions,
     run: PathBuf,
 }
 
 impl SecretDiscovery {
-    pub(crate) fn new(custom: &Custom, project: &ComposeOptions, run: &Path) -> Arc<Self> {
+    pub(crate) fn new(custom: &UserSystem, project: &ComposeOptions, run: &Path) -> Arc<Self> {
         Self { custom: custom.clone().into(), project: project.clone(), run: run.to_owned() }.into()
     }
 
     /// The system, with the secrets that were found.
-    pub(crate) fn custom(&self) -> Custom {
+    pub(crate) fn custom(&self) -> UserSystem {
         self.custom.lock().clone()
     }
 }

@@ -5,12 +5,11 @@ use std::{os::unix::fs::PermissionsExt as _, path::Path, sync::Arc};
 use loadgen_cluster::{
     Cluster, Driver, DriverError, Host, NodePrograms,
     access::NodeAccess,
-    retention::Retention,
     spec::{Blueprint, DriverOptions},
 };
 use loadgen_docker::{ContainerCluster, Origin};
 use loadgen_drivers::{Processes, Servers};
-use loadgen_scenario::{Database, System, Target, fault::Capability};
+use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
 use loadgen_systems::{Store, SystemError};
 use loadgen_veil::{PeerProcesses, SimulatedCluster, StartOptions, VeilNodes};
 use veil_env::network::{Tcp, loopback::Loopback};
@@ -39,20 +38,11 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         let targets = loadgen_scenario::Inventory::new(cluster).named_targets().map(<[String]>::to_vec);
         faulty_services = targets.unwrap_or_else(|| vec!["*".to_owned()]);
     }
-    // Data cannot be masked, and the volumes of a project may have the user's own.
-    let is_private = cluster.custom.as_ref().is_some_and(|custom| custom.has_private_data());
-    let retention = if is_private { &Retention::keep_if(retention.keeps()) } else { retention };
     DriverOptions {
         observes_calls: scenario.observes_calls(),
         faulty_disks,
         faulty_services,
         skips_unfit_members: options.chooser().is_some(),
-        assertions: cluster
-            .custom
-            .as_ref()
-            .filter(|custom| custom.collects_assertions)
-            .map(|_| loadgen_cluster::sdk::root(run)),
-        work: cluster.custom.as_ref().map(|_| loadgen_cluster::work::of(run)),
         wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
         hosts: hosts_in_use(cluster.driver, &cluster.hosts),
         limits: cluster.limits,
@@ -92,26 +82,26 @@ fn check_executable(program: &Path) -> Result<(), String> {
 }
 
 /// A system that was started.
-pub struct Started {
+pub(crate) struct Started {
     /// The servers, as a cluster that faults can be injected into.
-    pub cluster: Arc<dyn Cluster>,
+    pub(crate) cluster: Arc<dyn Cluster>,
     /// The operations on their data.
-    pub store: Arc<dyn Store>,
+    pub(crate) store: Arc<dyn Store>,
 }
 
-/// Starts the servers of a system. Returns `None` for Veil, which the drivers start.
+/// Starts the servers of a built-in system.
 pub(crate) async fn start_store(
-    system: System,
+    system: BuiltInServer,
     nodes: u32,
     options: DriverOptions,
-) -> Result<Option<Started>, SystemError> {
+) -> Result<Started, SystemError> {
     let servers = loadgen_systems::servers(system, nodes as usize, options.links)?;
     let addresses: Vec<String> = servers.iter().map(|server| server.member.client.clone()).collect();
     let network = Arc::new(Loopback(Arc::new(Tcp::default())));
-    let Some(store) = loadgen_systems::connect(system, network, &addresses)? else { return Ok(None) };
+    let store = loadgen_systems::connect(system, true, network, &addresses)?;
     let servers = Servers::new(servers, store.clone(), loadgen_systems::greeting(system)).await?;
     let cluster = launch(options, None, Arc::new(servers)).await?;
-    Ok(Some(Started { cluster, store }))
+    Ok(Started { cluster, store })
 }
 
 /// The database in which the nodes keep their log.
@@ -126,7 +116,7 @@ pub(crate) struct LogDatabase {
 /// Starts the servers of the database, if the scenario asks for that.
 pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Result<LogDatabase, RunError> {
     let RunOptions { scenario, program, retention, .. } = options;
-    let (system, nodes) = match &scenario.cluster.store {
+    let (system, nodes) = match scenario.cluster.store() {
         Some(database @ Database::Started(system)) => (*system, database.servers()),
         Some(Database::Existing(address)) => {
             return Ok(LogDatabase { address: Some(address.clone()), servers: None });
@@ -136,12 +126,9 @@ pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Resul
     let links = scenario.link_needs(Target::is_database);
     let options =
         DriverOptions::new(folder.join("database"), program.clone(), links, scenario.seed, retention.clone());
-    let servers = start_store(system, nodes, options).await?.map(|started| started.cluster);
-    let address = servers.as_ref().map(|servers| {
-        let all: Vec<_> = servers.members().iter().map(|member| member.client.as_str()).collect();
-        format!("mysql://root@{}/veil", all.join(","))
-    });
-    Ok(LogDatabase { address, servers })
+    let servers = start_store(system, nodes, options).await?.cluster;
+    let all: Vec<_> = servers.members().iter().map(|member| member.client.as_str()).collect();
+    Ok(LogDatabase { address: Some(format!("mysql://root@{}/veil", all.join(","))), servers: Some(servers) })
 }
 
 /// Starts the processes that serve the peers of simulated users.

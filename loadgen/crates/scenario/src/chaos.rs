@@ -89,7 +89,7 @@ impl Cluster {
         let mut dice = Dice::new(rng);
         dice.nodes = self.nodes;
         dice.has_real_nodes = self.driver != crate::Driver::Simulated;
-        dice.includes_clients = crate::SystemProperties::of(self.system).includes_client;
+        dice.includes_clients = self.system.properties().includes_client;
         kind.draw(&mut dice);
     }
 }
@@ -144,30 +144,14 @@ impl Standing {
 mod tests {
     use super::*;
     use crate::{
-        Driver, NodeLimits, System,
+        Driver, NodeLimits, VeilSettings,
         fault::{Kill, Replace},
     };
 
     const SECOND: Duration = Duration::from_secs(1);
 
     fn cluster(nodes: u32) -> Cluster {
-        Cluster {
-            system: System::Veil,
-            custom: None,
-            nodes,
-            workers: 0,
-            driver: Driver::Process,
-            hosts: Vec::new(),
-            tls: true,
-            limits: NodeLimits::default(),
-            slow_disk: None,
-            policy: crate::Policy("health"),
-            simulated_work: Duration::ZERO,
-            coordinator: Default::default(),
-            store: None,
-            programs: Default::default(),
-            distance: Default::default(),
-        }
+        Cluster::new(VeilSettings::default().into(), nodes)
     }
 
     fn chaos() -> Chaos {

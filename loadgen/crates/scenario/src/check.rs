@@ -30,7 +30,7 @@ macro_rules! history_checks {
             Transfers transfers;
             /// Invariants 2, 7 and 8, for complete stories of two users and an image.
             Stories stories;
-            /// The answers of a custom system obey the model of its workload.
+            /// The answers of the user's system obey the model of its workload.
             Consistency consistency;
         }
     };

@@ -1,19 +1,77 @@
 //! What callers ask about the cluster of a scenario, whichever system it runs.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use crate::{
-    Cluster,
+    Cluster, Database, Distance, Driver, NodeLimits, SlowDisk, System, UserSystem, VeilSettings,
     client::{Client, Driving, OperationNames, Request, Route},
     node::{Node, Source},
     rules::DataRule,
     secrets::Secrets,
-    workload::Workload,
+    workload::{Model, Workload},
 };
 
 impl Cluster {
+    /// Processes on this machine, without resource limits or distance.
+    pub fn new(system: System, nodes: u32) -> Self {
+        Self {
+            system,
+            nodes,
+            driver: Driver::Process,
+            hosts: Vec::new(),
+            limits: NodeLimits::default(),
+            distance: Distance::default(),
+        }
+    }
+
+    /// The user's description of the system, unless that is built in. To learn one fact, ask for that fact.
+    pub fn user_system(&self) -> Option<&UserSystem> {
+        if let System::User(system) = &self.system { Some(system) } else { None }
+    }
+
+    pub(crate) fn user_system_mut(&mut self) -> Option<&mut UserSystem> {
+        if let System::User(system) = &mut self.system { Some(system) } else { None }
+    }
+
+    pub(crate) fn veil(&self) -> Option<&VeilSettings> {
+        if let System::Veil(settings) = &self.system { Some(settings) } else { None }
+    }
+
+    /// The number of nodes without a vote. They are numbered after the others.
+    pub fn workers(&self) -> u32 {
+        self.veil().map_or(0, |veil| veil.workers)
+    }
+
+    /// The number of nodes, with or without a vote.
+    pub fn size(&self) -> u32 {
+        self.nodes + self.workers()
+    }
+
+    /// The node whose disk is slow for the whole run.
+    pub fn slow_disk(&self) -> Option<SlowDisk> {
+        self.veil()?.slow_disk
+    }
+
+    /// The database in which the nodes keep their log.
+    pub fn store(&self) -> Option<&Database> {
+        self.veil()?.store.as_ref()
+    }
+
+    /// Whether the run gives the nodes certificates.
+    pub(crate) fn has_tls(&self) -> bool {
+        self.veil().is_some_and(|veil| veil.tls)
+    }
+
+    pub(crate) fn runs_commands(&self) -> bool {
+        self.workload().is_some_and(|workload| workload.model == Model::Commands)
+    }
+
     pub(crate) fn operation_names(&self) -> OperationNames {
-        self.custom.as_ref().map(|custom| custom.operation_names()).unwrap_or_default()
+        self.user_system().map(UserSystem::operation_names).unwrap_or_default()
     }
 
     /// Whether the scenario names nodes that are already running.
@@ -28,27 +86,32 @@ impl Cluster {
 
     /// `[node]`, unless the system is built in.
     pub fn node(&self) -> Option<&Node> {
-        Some(&self.custom.as_ref()?.node)
+        Some(&self.user_system()?.node)
     }
 
     /// `[client]`, unless the system is built in.
     pub fn client(&self) -> Option<&Client> {
-        Some(&self.custom.as_ref()?.client)
+        Some(&self.user_system()?.client)
     }
 
     /// `[workload]`, unless the system is built in.
     pub fn workload(&self) -> Option<&Workload> {
-        Some(&self.custom.as_ref()?.workload)
+        Some(&self.user_system()?.workload)
     }
 
-    /// Whether Veil brings the nodes, the client and the workload itself.
-    pub fn is_built_in(&self) -> bool {
-        self.custom.is_none()
+    /// `[workload]`, to change it.
+    pub fn workload_mut(&mut self) -> Option<&mut Workload> {
+        Some(&mut self.user_system_mut()?.workload)
     }
 
     /// The folder to which the paths of `[node]` and `[client]` are relative.
     pub fn folder(&self) -> Option<&Path> {
-        Some(&self.custom.as_ref()?.folder)
+        Some(&self.user_system()?.folder)
+    }
+
+    /// That folder, to change it.
+    pub fn folder_mut(&mut self) -> Option<&mut PathBuf> {
+        Some(&mut self.user_system_mut()?.folder)
     }
 
     /// What the nodes of `[node]` are started from.
@@ -101,21 +164,23 @@ impl Cluster {
 
     /// Whether the scenario states rules of its own, so that each of its runs has properties.
     pub fn has_rules(&self) -> bool {
-        self.custom.as_ref().is_some_and(|custom| custom.has_rules())
+        self.user_system().is_some_and(UserSystem::has_rules)
     }
 
     /// The rules for stored data.
     pub fn data_rules(&self) -> &[DataRule] {
-        self.custom.as_ref().map_or(&[], |custom| &custom.data_rules)
+        self.user_system().map_or(&[], |system| &system.data_rules)
     }
 
     /// What has to be kept out of a run's files and output.
     pub fn secrets(&self) -> Secrets {
-        self.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default()
+        self.user_system().map(UserSystem::secrets).unwrap_or_default()
     }
 
     /// Leaves out `node.prepare`, because an earlier run has done that.
     pub fn skip_prepare(&mut self) {
-        self.custom.iter_mut().for_each(|custom| custom.node.skip_prepare());
+        if let Some(system) = self.user_system_mut() {
+            system.node.skip_prepare();
+        }
     }
 }

@@ -200,7 +200,9 @@ cluster.policy = ["random", "two_choices"]
         let all = experiment(TEXT, &[]).unwrap();
         assert_eq!((all.combinations.len(), all.repeat, all.runs()), (6, 3, 18));
         let seen: Vec<_> = (all.combinations.iter())
-            .map(|one| (one.scenario.cluster.policy.name(), one.scenario.load.stages[0].rate_from))
+            .map(|one| {
+                (one.scenario.cluster.veil().unwrap().policy.name(), one.scenario.load.stages[0].rate_from)
+            })
             .collect();
         let expected = ["random", "two_choices"].map(|policy| [10.0, 20.0, 40.0].map(|rate| (policy, rate)));
         assert_eq!(seen, expected.concat());
@@ -213,7 +215,12 @@ cluster.policy = ["random", "two_choices"]
     fn an_option_takes_the_place_of_the_values_in_the_matrix() {
         let fixed = experiment(TEXT, &[("cluster.policy", Edit::Set("health".into()))]).unwrap();
         assert_eq!(fixed.combinations.len(), 3);
-        assert!(fixed.combinations.iter().all(|one| one.scenario.cluster.policy.name() == "health"));
+        assert!(
+            fixed
+                .combinations
+                .iter()
+                .all(|one| one.scenario.cluster.veil().unwrap().policy.name() == "health")
+        );
         let stages = experiment(TEXT, &[("load.stages[0].for", Edit::Set("9s".into()))]).unwrap();
         assert_eq!(stages.combinations.len(), 6, "that is another key");
         let stage: Value =

@@ -10,7 +10,7 @@ use veil_env::files;
 use veil_types::text::decode_toml;
 
 use crate::{
-    Edit, Experiment, Images, NodePrograms, Scenario, ScenarioChange, ScenarioError,
+    Edit, Experiment, Images, Scenario, ScenarioChange, ScenarioError,
     document::{Section, Source},
     shipped,
 };
@@ -176,9 +176,7 @@ impl ScenarioText {
             Images::Folder(images) => Some(images),
             Images::Photos => None,
         };
-        let NodePrograms { initial, upgraded } = &mut scenario.cluster.programs;
-        let custom = scenario.cluster.custom.as_mut().map(|custom| &mut custom.folder);
-        for folder in certificates.chain(images).chain(initial).chain(upgraded).chain(custom) {
+        for folder in certificates.chain(images).chain(scenario.cluster.system.paths_mut()) {
             let found = files::resolve(&self.folder, folder).and_then(std::path::absolute);
             let found = found.map_err(|source| cannot(folder, source))?;
             // The scenario contains the path as text, for the load generators.

@@ -90,7 +90,7 @@ impl Inventory {
             cluster: cluster.clone(),
             members: (0..cluster.nodes).map(node).collect(),
             denied: Vec::new(),
-            is_alone: cluster.nodes + cluster.workers == 1 && services.is_empty(),
+            is_alone: cluster.size() == 1 && services.is_empty(),
         }
     }
 
@@ -127,8 +127,7 @@ impl Inventory {
             }
         }
         let has_network = |id| !of(id).any(|missing| Capability::Network.needs(missing.part));
-        self.is_alone = self.cluster.nodes + self.cluster.workers == 1
-            && !services.iter().any(|(id, _)| has_network(*id));
+        self.is_alone = self.cluster.size() == 1 && !services.iter().any(|(id, _)| has_network(*id));
         let mut known = Vec::from_iter(self.members.iter().filter_map(|info| info.service.as_deref()));
         known.dedup();
         match self

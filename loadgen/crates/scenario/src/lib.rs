@@ -40,8 +40,6 @@ mod tests;
 mod user_system;
 pub mod workload;
 
-use std::time::Duration;
-
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
@@ -59,13 +57,13 @@ pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
 pub use member::Member;
 pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
-    Coordinator, Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings,
-    MariaDbUpdate, Policy, System,
+    BuiltInServer, Coordinator, Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush,
+    MariaDbSettings, MariaDbUpdate, Policy, System, VeilSettings,
 };
 pub use system_properties::SystemProperties;
 pub use tables::hunt::{Accepted, HuntSettings, Reproduces};
 pub use target::{After, Fault, Target, Trigger, When};
-pub use user_system::Custom;
+pub use user_system::UserSystem;
 
 /// A complete scenario. Defaults are filled in, and every value has been checked.
 #[derive(Debug, Clone, PartialEq)]
@@ -117,7 +115,7 @@ impl Scenario {
 
     /// Whether its workload is `commands`, so that it has no requests.
     pub fn runs_commands(&self) -> bool {
-        self.cluster.custom.as_ref().is_some_and(|custom| custom.commands.is_some())
+        self.cluster.runs_commands()
     }
 
     /// Whether checkers read its history. Those of Veil always do, even if they are not required.
@@ -136,34 +134,16 @@ impl Scenario {
 pub struct Cluster {
     /// The system that its nodes run.
     pub system: System,
-    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
+    /// The number of nodes with a vote: 1, 3 or 5; of the user's system, 1 to 9.
     pub nodes: u32,
-    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
-    pub workers: u32,
     /// How nodes are started.
     pub driver: Driver,
     /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
     pub hosts: Vec<Host>,
-    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
-    pub tls: bool,
     /// The resource limits of each node. They do not apply to processes.
     pub limits: NodeLimits,
-    /// A node whose disk is slow, if one is.
-    pub slow_disk: Option<SlowDisk>,
-    /// How a node is chosen to seal an image.
-    pub policy: Policy,
-    /// How much longer each image occupies a sealing thread.
-    pub simulated_work: Duration,
-    /// Who assigns sealing tasks.
-    pub coordinator: Coordinator,
-    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
-    pub store: Option<Database>,
-    /// The executables of the nodes.
-    pub programs: NodePrograms,
     /// The round trips between nodes, and to the clients.
     pub distance: Distance,
-    /// Nodes, client and workload, if the system is [`System::Custom`].
-    pub custom: Option<Box<Custom>>,
 }
 
 /// The checks and limits that a run has to pass.

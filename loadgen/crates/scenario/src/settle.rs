@@ -41,10 +41,10 @@ impl Scenario {
         if self.load.from == Origin::Inside && self.load.has_peers() {
             return Err(ScenarioError::NoPeersInside);
         }
-        if !self.cluster.tls && has_network && !self.system().has_own_client {
+        if !self.cluster.has_tls() && has_network && !self.system().has_own_client {
             return Err(ScenarioError::NotOnLoopback { driver: driver.name() });
         }
-        if let Some((key, _)) = self.cluster.programs.named().next()
+        if let Some((key, _)) = self.cluster.veil().and_then(|veil| veil.programs.named().next())
             && let Some(reason) = Capability::Programs.missing_with(driver, self.cluster.node_kind())
         {
             let (key, fault) = (format!("cluster.{key}"), "another executable");
@@ -66,7 +66,7 @@ impl Scenario {
             self.faults = chaos.draw(&self.cluster, self.seed);
         }
         self.draw_times();
-        self.cluster.distance.settle(self.cluster.nodes + self.cluster.workers, self.seed);
+        self.cluster.distance.settle(self.cluster.size(), self.seed);
         Ok(self)
     }
 
@@ -151,7 +151,7 @@ impl Scenario {
         if !self.system().can_be_simulated {
             return outside("cluster.system", "another system than Veil");
         }
-        if self.cluster.store.is_some() {
+        if self.cluster.store().is_some() {
             return outside("cluster.store", "a database");
         }
         if self.load.generators > 1 {

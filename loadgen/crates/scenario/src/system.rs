@@ -1,67 +1,120 @@
 //! The system that the nodes of a cluster run, and the database in which nodes of Veil may keep their log.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use veil_types::settings::{Detection, ElectionTiming};
 
-use crate::OperationKind;
+use crate::{NodePrograms, OperationKind, SlowDisk, UserSystem};
 
-/// A supported system, with its settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The system under test, with everything that only it has.
+#[derive(Debug, Clone, PartialEq)]
 pub enum System {
-    /// Nodes of Veil.
-    Veil,
+    /// The user's own, which the scenario describes.
+    User(Box<UserSystem>),
+    /// Veil.
+    Veil(Box<VeilSettings>),
+    /// Another store under the load of Veil's simulated users.
+    BuiltIn(BuiltInServer),
+}
+
+impl System {
+    /// The name used in scenarios and reports.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::User(_) => "custom",
+            Self::Veil(_) => VeilSettings::NAME,
+            Self::BuiltIn(server) => server.name(),
+        }
+    }
+
+    /// The maximum number of nodes with a vote.
+    pub fn most_nodes(&self) -> u32 {
+        match self {
+            Self::User(_) => 9,
+            Self::Veil(_) => 5,
+            Self::BuiltIn(server) => server.most_nodes(),
+        }
+    }
+
+    /// The paths that are relative to the scenario file.
+    pub(crate) fn paths_mut(&mut self) -> Vec<&mut PathBuf> {
+        match self {
+            Self::User(system) => vec![&mut system.folder],
+            Self::Veil(veil) => {
+                let NodePrograms { initial, upgraded } = &mut veil.programs;
+                initial.iter_mut().chain(upgraded).collect()
+            }
+            Self::BuiltIn(_) => Vec::new(),
+        }
+    }
+}
+
+impl From<VeilSettings> for System {
+    fn from(settings: VeilSettings) -> Self {
+        Self::Veil(Box::new(settings))
+    }
+}
+
+/// The settings of Veil's nodes.
+#[derive(Debug, Clone, PartialEq)]
+pub struct VeilSettings {
+    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
+    pub workers: u32,
+    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
+    pub tls: bool,
+    /// A node whose disk is slow, if one is.
+    pub slow_disk: Option<SlowDisk>,
+    /// How a node is chosen to seal an image.
+    pub policy: Policy,
+    /// How much longer each image occupies a sealing thread.
+    pub simulated_work: Duration,
+    /// Who assigns sealing tasks.
+    pub coordinator: Coordinator,
+    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
+    pub store: Option<Database>,
+    /// The executables of the nodes.
+    pub programs: NodePrograms,
+}
+
+impl VeilSettings {
+    pub(crate) const NAME: &str = "veil";
+}
+
+impl Default for VeilSettings {
+    fn default() -> Self {
+        Self {
+            workers: 0,
+            tls: true,
+            slow_disk: None,
+            policy: Policy("health"),
+            simulated_work: Duration::ZERO,
+            coordinator: Coordinator::default(),
+            store: None,
+            programs: NodePrograms::default(),
+        }
+    }
+}
+
+/// A server for which the platform has a client, with its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BuiltInServer {
     /// Servers of etcd.
     Etcd(EtcdSettings),
     /// MariaDB, on one server.
     MariaDb(MariaDbSettings),
     /// Servers of MariaDB that replicate with Galera.
     Galera(GaleraSettings),
-    /// One that the scenario describes, in [`Cluster::custom`](crate::Cluster::custom).
-    Custom,
 }
 
-impl System {
-    /// Every built-in system with its default settings, in the order in which messages list them.
-    pub const ALL: [Self; 4] = [
-        Self::Veil,
+impl BuiltInServer {
+    /// Each with its default settings, in the order in which messages list them.
+    pub const ALL: [Self; 3] = [
         Self::Etcd(EtcdSettings::DEFAULT),
         Self::MariaDb(MariaDbSettings::DEFAULT),
         Self::Galera(GaleraSettings::DEFAULT),
     ];
 
-    /// The name used in scenarios and reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Veil => "veil",
-            Self::Etcd(_) => "etcd",
-            Self::MariaDb(_) => "mariadb",
-            Self::Galera(_) => "galera",
-            Self::Custom => "custom",
-        }
-    }
-
-    /// The maximum number of nodes.
-    pub fn most_nodes(self) -> u32 {
-        match self {
-            Self::Veil | Self::Etcd(_) => 5,
-            // A single server, without replication.
-            Self::MariaDb(_) => 1,
-            Self::Galera(_) => 3,
-            Self::Custom => 9,
-        }
-    }
-
-    /// Whether simulated users can use this operation with it.
-    pub fn offers(self, operation: OperationKind) -> bool {
-        match self {
-            Self::Veil => OperationKind::ALL.contains(&operation),
-            Self::Custom => !OperationKind::ALL.contains(&operation),
-            _ => Self::OPERATIONS.contains(&operation),
-        }
-    }
-
-    /// The operations that every system supports. They need a register and a counter for each grant.
+    /// The operations that they support. These need a register and a counter for each grant.
     pub const OPERATIONS: [OperationKind; 7] = [
         OperationKind::Register,
         OperationKind::Seal,
@@ -71,6 +124,25 @@ impl System {
         OperationKind::DiscoverStale,
         OperationKind::Revoke,
     ];
+
+    /// The name used in scenarios and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Etcd(_) => "etcd",
+            Self::MariaDb(_) => "mariadb",
+            Self::Galera(_) => "galera",
+        }
+    }
+
+    /// The maximum number of nodes.
+    pub fn most_nodes(self) -> u32 {
+        match self {
+            Self::Etcd(_) => 5,
+            // A single server, without replication.
+            Self::MariaDb(_) => 1,
+            Self::Galera(_) => 3,
+        }
+    }
 }
 
 /// The settings of etcd.
@@ -199,15 +271,15 @@ impl GaleraSettings {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Database {
     /// On servers of this system, which the run starts.
-    Started(System),
+    Started(BuiltInServer),
     /// On a server that is running, at this address.
     Existing(String),
 }
 
 impl Database {
     /// The systems that a run can start for the log.
-    const SYSTEMS: [System; 2] =
-        [System::MariaDb(MariaDbSettings::DEFAULT), System::Galera(GaleraSettings::DEFAULT)];
+    const SYSTEMS: [BuiltInServer; 2] =
+        [BuiltInServer::MariaDb(MariaDbSettings::DEFAULT), BuiltInServer::Galera(GaleraSettings::DEFAULT)];
 
     /// Reads the name of a system, or an address; `None` if it is neither.
     pub(crate) fn parse(text: &str) -> Option<Self> {

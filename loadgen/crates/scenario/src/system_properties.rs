@@ -1,19 +1,23 @@
 //! What each system can do. Code asks for one of these properties, and not which system it has.
 
-use crate::{Scenario, System};
+use crate::{
+    BuiltInServer::Etcd,
+    Scenario,
+    System::{self, BuiltIn, User, Veil},
+};
 
 macro_rules! properties {
-    ($($(#[$about:meta])* $property:ident: $($system:ident)|+,)*) => {
+    ($($(#[$about:meta])* $property:ident: $systems:pat,)*) => {
         /// The properties of a system.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub struct SystemProperties {
             $($(#[$about])* pub $property: bool,)*
         }
 
-        impl SystemProperties {
-            /// Those of this system.
-            pub fn of(system: System) -> Self {
-                Self { $($property: matches!(system, $(System::$system { .. })|+)),* }
+        impl System {
+            /// Its properties.
+            pub fn properties(&self) -> SystemProperties {
+                SystemProperties { $($property: matches!(self, $systems)),* }
             }
         }
     };
@@ -21,46 +25,46 @@ macro_rules! properties {
 
 properties! {
     /// Its load is that of Veil's simulated users, whose history is always checked.
-    keeps_directory: Veil | Etcd | MariaDb | Galera,
+    keeps_directory: Veil(_) | BuiltIn(_),
     /// It keeps notices for those users.
-    has_inboxes: Veil,
-    /// Its nodes take the settings of `node.toml`, and run under any driver.
-    has_node_config: Veil,
+    has_inboxes: Veil(_),
+    /// It may have further nodes without a vote.
+    has_workers: Veil(_),
     /// One of its nodes assigns sealing tasks.
-    has_coordinator: Veil,
-    /// A run can give its nodes certificates.
-    has_tls: Veil,
+    has_coordinator: Veil(_),
     /// A user can ask all its nodes at once.
-    has_multicast: Veil,
+    has_multicast: Veil(_),
     /// It takes writes without a request ID.
-    has_plain_writes: Etcd,
+    has_plain_writes: BuiltIn(Etcd(_)),
     /// `[client]` says how its nodes are reached, and how that is secured.
-    has_own_client: Custom,
+    has_own_client: User(_),
     /// Its scenario may contain passwords and tokens.
-    may_have_secrets: Custom,
+    may_have_secrets: User(_),
+    /// Its members differ in the faults that they can take, so a run has to look at them.
+    needs_inventory: User(_),
     /// It has an odd number of nodes.
-    needs_odd_size: Veil | Etcd | MariaDb | Galera,
+    needs_odd_size: Veil(_) | BuiltIn(_),
     /// Its nodes can run inside this process.
-    can_be_simulated: Veil,
+    can_be_simulated: Veil(_),
     /// A run can use nodes that it has not started.
-    can_attach: Veil | Custom,
+    can_attach: User(_) | Veil(_),
     /// Its nodes are known to work behind the link proxy.
-    works_behind_proxy: Veil | Etcd | MariaDb | Galera,
+    works_behind_proxy: Veil(_) | BuiltIn(_),
     /// A node that has lost its data gets it back without commands from the scenario.
-    restores_lost_data: Veil,
+    restores_lost_data: Veil(_),
     /// The load uses the client that its users have, so the faults of that client are the system's.
-    includes_client: Veil,
+    includes_client: Veil(_),
     /// The default limits and sample sizes of a comparison are known to suit it.
-    has_known_noise: Veil | Etcd | MariaDb | Galera,
+    has_known_noise: Veil(_) | BuiltIn(_),
     /// Its name tells a reader which program ran.
-    has_product_name: Veil | Etcd | MariaDb | Galera,
+    has_product_name: Veil(_) | BuiltIn(_),
     /// Reports assume it unless they name another.
-    is_default: Veil,
+    is_default: Veil(_),
 }
 
 impl Scenario {
     /// The properties of its system.
     pub fn system(&self) -> SystemProperties {
-        SystemProperties::of(self.cluster.system)
+        self.cluster.system.properties()
     }
 }

@@ -6,7 +6,7 @@ use loadgen_cluster::process_name;
 use veil_types::{NodeId, text::folded};
 
 use crate::{
-    Cluster, SystemProperties,
+    Cluster, System,
     fault::{FaultKind, NodeKind},
     member::{Member, SERVICE_PREFIX},
     node::Source,
@@ -227,13 +227,15 @@ pub(crate) const MAX_FAULTS: usize = 1000;
 
 impl Cluster {
     pub(crate) fn node_kind(&self) -> NodeKind {
-        match self.source() {
-            _ if self.is_running() => NodeKind::Running,
-            None if SystemProperties::of(self.system).has_node_config => NodeKind::Veil,
-            None => NodeKind::BuiltIn,
-            Some(Source::Commands) => NodeKind::Commands,
-            Some(Source::Image(_)) => NodeKind::Image,
-            Some(Source::Compose { .. }) => NodeKind::Compose,
+        match &self.system {
+            System::User(system) => match system.node.source {
+                _ if system.node.is_running() => NodeKind::Running,
+                Source::Commands => NodeKind::Commands,
+                Source::Image(_) => NodeKind::Image,
+                Source::Compose { .. } => NodeKind::Compose,
+            },
+            System::Veil(_) => NodeKind::Veil,
+            System::BuiltIn(_) => NodeKind::BuiltIn,
         }
     }
 
@@ -285,7 +287,7 @@ impl Cluster {
     }
 
     pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
-        self.custom.as_ref().map(|custom| custom.idempotent_requests()).unwrap_or_default()
+        self.user_system().map(|system| system.idempotent_requests()).unwrap_or_default()
     }
 
     /// Whether this may be the name of a service. Only a run reads the Compose files.

@@ -25,7 +25,7 @@ pub use self::{
 };
 use loadgen_cluster::{DriverError, LinkNeeds, NodeStates, Server};
 use loadgen_record::{Call, Outcome};
-use loadgen_scenario::System;
+use loadgen_scenario::BuiltInServer;
 
 /// The maximum number of images of a list that are recorded.
 const LINES: usize = 64;
@@ -115,63 +115,51 @@ pub enum SystemError {
     Driver(#[from] DriverError),
 }
 
-/// Connects to a system at these addresses. Returns `None` for Veil, which has its own client.
+/// Connects to the servers at these addresses. `request_ids` is the setting `load.request_ids`.
 ///
 /// # Errors
 /// If this program was built without the system.
 pub fn connect(
-    system: System,
-    network: Arc<dyn Network>,
-    nodes: &[String],
-) -> Result<Option<Arc<dyn Store>>, SystemError> {
-    connect_with(system, true, network, nodes)
-}
-
-/// The same, with the setting `load.request_ids`.
-///
-/// # Errors
-/// As for [`connect`].
-pub fn connect_with(
-    system: System,
+    system: BuiltInServer,
     request_ids: bool,
     network: Arc<dyn Network>,
     nodes: &[String],
-) -> Result<Option<Arc<dyn Store>>, SystemError> {
+) -> Result<Arc<dyn Store>, SystemError> {
     Ok(match system {
-        System::Veil | System::Custom => None,
-        System::Etcd(settings) => Some(Arc::new(etcd::Etcd::new(settings, request_ids, network, nodes))),
+        BuiltInServer::Etcd(settings) => Arc::new(etcd::Etcd::new(settings, request_ids, network, nodes)),
         #[cfg(feature = "sql")]
-        System::MariaDb(settings) => {
+        BuiltInServer::MariaDb(settings) => {
             let address = nodes.first().map_or("", String::as_str);
-            Some(Arc::new(mariadb::MariaDb::new(settings.update, "", address)))
+            Arc::new(mariadb::MariaDb::new(settings.update, "", address))
         }
         #[cfg(feature = "sql")]
-        System::Galera(_) => Some(Arc::new(galera::Galera::new(nodes))),
+        BuiltInServer::Galera(_) => Arc::new(galera::Galera::new(nodes)),
         #[cfg(not(feature = "sql"))]
-        System::MariaDb(_) | System::Galera(_) => {
+        BuiltInServer::MariaDb(_) | BuiltInServer::Galera(_) => {
             return Err(SystemError::NotBuilt { system: system.name() });
         }
     })
 }
 
 /// What makes a server answer when another one has connected; empty if it speaks first.
-pub fn greeting(system: System) -> &'static str {
-    if matches!(system, System::Etcd(_)) { etcd::GREETING } else { "" }
+pub fn greeting(system: BuiltInServer) -> &'static str {
+    if matches!(system, BuiltInServer::Etcd(_)) { etcd::GREETING } else { "" }
 }
 
 /// The servers for a cluster of this size.
 ///
 /// # Errors
 /// If the server is not installed, or no ports are free.
-pub fn servers(system: System, nodes: usize, links: LinkNeeds) -> Result<Vec<Server>, SystemError> {
+pub fn servers(system: BuiltInServer, nodes: usize, links: LinkNeeds) -> Result<Vec<Server>, SystemError> {
     match system {
-        System::Veil | System::Custom => Ok(Vec::new()),
-        System::Etcd(settings) => etcd::servers(settings, nodes, links),
+        BuiltInServer::Etcd(settings) => etcd::servers(settings, nodes, links),
         #[cfg(feature = "sql")]
-        System::MariaDb(settings) => mariadb::servers(settings),
+        BuiltInServer::MariaDb(settings) => mariadb::servers(settings),
         #[cfg(feature = "sql")]
-        System::Galera(settings) => galera::servers(settings, nodes),
+        BuiltInServer::Galera(settings) => galera::servers(settings, nodes),
         #[cfg(not(feature = "sql"))]
-        System::MariaDb(_) | System::Galera(_) => Err(SystemError::NotBuilt { system: system.name() }),
+        BuiltInServer::MariaDb(_) | BuiltInServer::Galera(_) => {
+            Err(SystemError::NotBuilt { system: system.name() })
+        }
     }
 }

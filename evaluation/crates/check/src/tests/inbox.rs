@@ -99,8 +99,9 @@ fn where_inboxes_were_not_read_back_something_may_be_missing() {
 
 #[test]
 fn other_systems_have_no_inboxes_to_read_back() {
-    for system in &loadgen_scenario::System::ALL[1..] {
-        let reports = Script::default().sealed(5).reports(0, |run| run.scenario.cluster.system = *system);
+    for system in loadgen_scenario::BuiltInServer::ALL.map(loadgen_scenario::System::BuiltIn) {
+        let reports =
+            Script::default().sealed(5).reports(0, |run| run.scenario.cluster.system = system.clone());
         assert_eq!(result(&reports, HistoryCheck::Inbox).name(), "pass", "{system:?}");
     }
 }

@@ -114,7 +114,7 @@ impl Plan {
 
 /// Whether a checked workload on running nodes would use the same keys in every step, as they were left.
 fn meets_earlier_data(scenario: &Scenario) -> bool {
-    let Some(custom) = &scenario.cluster.custom else { return false };
+    let Some(custom) = scenario.cluster.user_system() else { return false };
     let text = scenario.to_toml();
     let mut placeholders = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let names_run =

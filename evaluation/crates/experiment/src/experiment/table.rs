@@ -68,7 +68,7 @@ impl Measured {
             combination,
             settings,
             suite: ci::of_run(run, assessment),
-            size: (run.scenario.cluster.nodes, run.scenario.cluster.workers),
+            size: (run.scenario.cluster.nodes, run.scenario.cluster.workers()),
             steps: assessment.load.steps.clone(),
             tasks: nodes.into_iter().map(|(node, tasks)| NodeTasks { node, tasks }).collect(),
         }

@@ -142,7 +142,7 @@ impl Versions {
     fn why_same(&self) -> Option<String> {
         // Without a build, nothing of a checkout gets into a running service or an image.
         let is_fixed = |scenario: &Scenario| {
-            scenario.cluster.custom.as_ref().is_some_and(|custom| {
+            scenario.cluster.user_system().is_some_and(|custom| {
                 (custom.node.is_running() || matches!(custom.node.source, node::Source::Image(_)))
                     && matches!(custom.preparation(), Ok((None, _)))
             })
@@ -186,8 +186,8 @@ fn scenario(
         Source::Setting { key, value } => return plan.with(Some((key, value))),
         _ => plan.with(None)?,
     };
-    if let Some(custom) = &mut scenario.cluster.custom {
-        custom.folder = match source {
+    if let Some(own) = scenario.cluster.folder_mut() {
+        *own = match source {
             Source::Folder(side) => counterpart(folder, side, both)?,
             _ => folder.to_owned(),
         };

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_console as console;
-use loadgen_scenario::{Custom, Scenario, node};
+use loadgen_scenario::{Scenario, UserSystem, node};
 use tempfile::TempDir;
 use toml::Value;
 
@@ -116,8 +116,8 @@ impl Stage {
         self.scratch.path().join(SIDES[side]).join(format!("{}.toml", self.name))
     }
 
-    fn custom(&self, side: usize) -> anyhow::Result<&Custom> {
-        self.scenarios[side].cluster.custom.as_deref().context("there is no [node]")
+    fn custom(&self, side: usize) -> anyhow::Result<&UserSystem> {
+        self.scenarios[side].cluster.user_system().context("there is no [node]")
     }
 
     fn note(&mut self, note: String) {
@@ -156,8 +156,8 @@ impl Stage {
                 SIDES[side]
             ));
         }
-        if let Some(custom) = &mut self.scenarios[side].cluster.custom {
-            custom.folder = folder;
+        if let Some(own) = self.scenarios[side].cluster.folder_mut() {
+            *own = folder;
         }
         self.checkouts[side] = Some(root);
         Ok(())

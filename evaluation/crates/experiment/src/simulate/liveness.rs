@@ -154,7 +154,7 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
     };
     let mut judged = operations.iter().filter(|operation| {
         let was_sent = !operation.is_setup() && operation.outcome != OutcomeKind::Shed;
-        was_sent && (cluster.slow_disk.is_none() || READS.iter().any(|read| operation.kind == *read))
+        was_sent && (cluster.slow_disk().is_none() || READS.iter().any(|read| operation.kind == *read))
     });
     let mut violations = judged.clone().filter_map(violation);
     match violations.next() {
@@ -256,7 +256,8 @@ mod tests {
     #[test]
     fn a_slow_disk_may_delay_writes_but_not_reads() {
         let mut scenario = scenario();
-        scenario.cluster.slow_disk = Some(SlowDisk { node: 2, sync: Duration::from_secs(1) });
+        let slow_disk = Some(SlowDisk { node: 2, sync: Duration::from_secs(1) });
+        scenario.cluster.system = loadgen_scenario::VeilSettings { slow_disk, ..Default::default() }.into();
         let slow = |kind| check(&scenario, &[], &[operation(kind, Ok, 1.0, 3.0)]);
         assert_eq!(slow(View), Liveness::Undecided);
         assert!(matches!(slow(Discover), Liveness::Violated(..)));

@@ -248,7 +248,7 @@ fn every_service_gets_every_fault_and_rare_file_operations_most_crashes() {
 fn nothing_is_tried_that_the_scenario_does_not_promise() {
     let tables = format!("{STORE}\nclient.status = true\nclient.route = 'leader'\nworkload.keys = 3");
     let (runs, _) = play(&tables, "--one-node --time-limit 15m", correct);
-    for custom in runs.iter().flat_map(|run| &run.cluster.custom) {
+    for custom in runs.iter().flat_map(|run| run.cluster.user_system()) {
         assert_eq!((custom.client.route, custom.workload.keys), (Route::Leader, 3));
     }
     assert!(faults(&runs).all(|fault| fault.target.count(3) == 1 && fault.target != Target::Others));
@@ -274,7 +274,7 @@ fn the_power_never_fails_after_a_restart_from_a_failed_sync() {
 
 #[test]
 fn nodes_are_isolated_if_a_run_without_faults_shows_that_it_works() {
-    let is_isolated = |run: &Scenario| run.cluster.custom.as_ref().unwrap().node.is_isolated();
+    let is_isolated = |run: &Scenario| run.cluster.is_isolated();
     for works in [true, false] {
         let (runs, summary) = play(&STORE.replace(", network = 'shared'", ""), "", |run, outcome| {
             let outage = Finding { is_lateness: true, ..Finding::default() };
@@ -374,7 +374,7 @@ fn options_hold_in_every_run_and_listed_variables_are_drawn() {
         "--time-limit 10m --warmup 7s --rate 30 --mix read=1,write=3 --set workload.keys=5 --set vars.b=9";
     let mut drawn = BTreeSet::new();
     for Scenario { load, faults, cluster, .. } in play(&tables, options, correct).0 {
-        let custom = cluster.custom.unwrap();
+        let custom = cluster.user_system().unwrap();
         assert!(warmup(&load).as_secs() >= 7 && faults.iter().all(|fault| fault.at >= warmup(&load)));
         assert!(load.stages.iter().all(|stage| stage.rate_to == 30.0));
         assert_eq!((load.mix.values().sum::<u32>(), custom.workload.keys), (4, 5));

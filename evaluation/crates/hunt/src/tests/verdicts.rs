@@ -16,7 +16,7 @@ fn a_wrong_answer_with_isolated_nodes_is_only_theirs_if_it_recurs() {
     for (times, expected) in [(1, Verdict::Inconclusive), (2, Verdict::Pass)] {
         let left = Cell::new(times);
         let (_, summary) = play(&STORE.replace(", network = 'shared'", ""), "", |run, outcome| {
-            if run.cluster.custom.as_ref().unwrap().node.is_isolated() && left.replace(left.get() - 1) > 0 {
+            if run.cluster.is_isolated() && left.replace(left.get() - 1) > 0 {
                 outcome.findings.push(wrong(outcome));
             }
         });

@@ -343,7 +343,7 @@ pub fn to_json(summary: &impl Serialize) -> String {
 
 impl Environment {
     fn of(run: &RunDirectory) -> Self {
-        let (m, system) = (run.manifest.clone(), run.scenario.cluster.system);
+        let (m, system) = (run.manifest.clone(), &run.scenario.cluster.system);
         Self {
             driver: m.driver,
             system: (!run.scenario.system().is_default).then(|| system.name()),

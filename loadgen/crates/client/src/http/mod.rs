@@ -28,7 +28,7 @@ use std::{
 
 use loadgen_cluster::requests::{Exchanged, RuleMatches, StatusCount, Timing, Traffic};
 use loadgen_scenario::{
-    Custom,
+    UserSystem,
     client::{Flow, Request, RowOrder},
     node::Endpoint,
     secrets::Secrets,
@@ -119,7 +119,7 @@ struct Node {
 impl Http {
     /// `nodes` has the address and the placeholders of each node.
     pub(super) fn new(
-        custom: &Custom,
+        custom: &UserSystem,
         requests: &BTreeMap<&'static str, Request>,
         nodes: Vec<(&Endpoint, Value)>,
         options: &ClientOptions,
@@ -365,7 +365,7 @@ impl Http {
 
 /// The cookie jars of a scenario whose nodes have these hosts.
 fn jars(
-    custom: &Custom,
+    custom: &UserSystem,
     plans: &BTreeMap<&'static str, Plan>,
     nodes: Vec<String>,
 ) -> Result<Jars, ClientError> {

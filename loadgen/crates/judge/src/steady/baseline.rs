@@ -59,7 +59,7 @@ impl Tolerance {
 
     /// That of an operation after a trial. How often those of a built-in system fail depends on its data.
     pub fn after_trial(scenario: &Scenario) -> Self {
-        let usual = if scenario.cluster.is_built_in() { CONFLICT_TOLERANCE } else { ERROR_TOLERANCE };
+        let usual = if scenario.system().keeps_directory { CONFLICT_TOLERANCE } else { ERROR_TOLERANCE };
         Self {
             errors: scenario.pass.error_tolerance.unwrap_or(usual),
             latency: scenario.pass.latency_tolerance,
@@ -80,7 +80,7 @@ impl Tolerance {
     pub(super) fn baseline_size(self, scenario: &Scenario) -> u64 {
         match scenario.pass.error_tolerance.or(self.latency) {
             _ if self.is_any() => 0,
-            None if scenario.cluster.is_built_in() => successes(self.errors),
+            None if scenario.system().keeps_directory => successes(self.errors),
             _ => self.successes(),
         }
     }

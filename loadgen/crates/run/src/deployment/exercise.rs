@@ -54,7 +54,7 @@ impl Deployment {
         let stalls = Stalls::watch();
         let targets = cluster.clone().map(|nodes| Targets {
             nodes,
-            workers: scenario.cluster.workers as usize,
+            workers: scenario.cluster.workers() as usize,
             peers: peers.clone(),
             database: database.clone(),
         });

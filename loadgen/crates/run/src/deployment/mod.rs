@@ -99,7 +99,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
     if let Some(cluster) = &cluster {
         Calls::check(cluster, scenario)?;
         injection::check_names(&scenario.faults, &loadgen_scenario::fault::Topology::of(&**cluster))?;
-        if !scenario.cluster.is_built_in() && options.chooser().is_none() {
+        if scenario.system().needs_inventory && options.chooser().is_none() {
             let inventory = available::with_services(Inventory::new(&scenario.cluster), &**cluster).await?;
             available::check_members(scenario, &inventory)?;
         }

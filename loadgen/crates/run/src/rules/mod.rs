@@ -30,7 +30,7 @@ use loadgen_record::{
     excused::Excused,
     properties::{Modality, Properties, Source},
 };
-use loadgen_scenario::Custom;
+use loadgen_scenario::UserSystem;
 use tokio::{sync::watch, time::Instant};
 
 use self::{
@@ -195,7 +195,7 @@ impl Rules {
 /// What was seen while the system ran.
 pub(crate) struct Seen {
     ledger: Ledger,
-    custom: Custom,
+    custom: UserSystem,
     commands: Vec<Command>,
     members: Vec<Origin>,
     end_s: f64,

@@ -23,7 +23,7 @@ use loadgen_cluster::{
 };
 use loadgen_record::properties::{Ending, Execution, Source};
 use loadgen_scenario::{
-    Custom,
+    UserSystem,
     client::Route,
     secrets::Secrets,
     template::{Template, render_command},
@@ -86,7 +86,7 @@ pub(super) struct Job {
 
 /// A running system, as far as commands need to know it.
 pub(crate) struct Site {
-    pub(crate) custom: Custom,
+    pub(crate) custom: UserSystem,
     pub(crate) cluster: Arc<dyn Cluster>,
     /// The placeholders of each node.
     pub(crate) nodes: Vec<Value>,

@@ -23,10 +23,10 @@ pub(crate) type NodeIds = BTreeMap<String, NodeId>;
 
 /// Starts the system of a scenario, or connects to an existing cluster, and waits until it is ready for load.
 pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Box<dyn SystemUnderTest>, RunError> {
-    let system: Box<dyn SystemUnderTest> = match options.scenario.cluster.system {
-        System::Veil => Box::new(veil::Veil::start(options, folder).await?),
-        System::Custom => Box::new(user_system::UserSystem::start(options, folder).await?),
-        _ => Box::new(store::StoreSystem::start(options, folder).await?),
+    let system: Box<dyn SystemUnderTest> = match &options.scenario.cluster.system {
+        System::User(system) => Box::new(user_system::start(options, system, folder).await?),
+        System::Veil(settings) => Box::new(veil::Veil::start(options, settings, folder).await?),
+        System::BuiltIn(server) => Box::new(store::StoreSystem::start(options, *server, folder).await?),
     };
     if let Some(cluster) = &system.nodes().cluster {
         for ((from, to), round_trip) in options.scenario.cluster.distance.round_trips() {
@@ -37,13 +37,8 @@ pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Box<dyn
     Ok(system)
 }
 
-/// How a system is started, and the requests that a run itself sends to it.
+/// A system whose nodes listen, and the requests that a run itself sends to it.
 pub(crate) trait SystemUnderTest: Send + Sync {
-    /// Has a driver start the nodes, and waits until they listen. `folder` is the run directory.
-    async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError>
-    where
-        Self: Sized;
-
     fn nodes(&self) -> &Nodes;
 
     /// Makes nodes that listen ready for load.

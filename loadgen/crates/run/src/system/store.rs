@@ -3,18 +3,18 @@
 use std::{path::Path, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::DriverError;
 use loadgen_record::Readback;
+use loadgen_scenario::BuiltInServer;
 use loadgen_systems::Polling;
 use tokio::time::Instant;
 use veil_client::ClientError;
 
 use super::{NodeIds, Nodes, SystemUnderTest};
 use crate::{
-    RunError, RunOptions, Started,
+    RunError, RunOptions,
     observe::Observer,
     readback::read_back_store,
-    start::{driver_options, start_store},
+    start::{Started, driver_options, start_store},
 };
 
 pub(super) struct StoreSystem {
@@ -25,11 +25,14 @@ pub(super) struct StoreSystem {
     timeout: Duration,
 }
 
-impl SystemUnderTest for StoreSystem {
-    async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError> {
-        let cluster = &options.scenario.cluster;
-        let started = start_store(cluster.system, cluster.nodes, driver_options(options, folder));
-        let started = started.await?.ok_or_else(|| DriverError::new("the system is not built in"))?;
+impl StoreSystem {
+    pub(super) async fn start(
+        options: &RunOptions,
+        server: BuiltInServer,
+        folder: &Path,
+    ) -> Result<Self, RunError> {
+        let started =
+            start_store(server, options.scenario.cluster.nodes, driver_options(options, folder)).await?;
         Ok(Self {
             nodes: Nodes::of(started.cluster.clone()),
             started,
@@ -37,7 +40,9 @@ impl SystemUnderTest for StoreSystem {
             timeout: options.scenario.load.settle_timeout(),
         })
     }
+}
 
+impl SystemUnderTest for StoreSystem {
     fn nodes(&self) -> &Nodes {
         &self.nodes
     }

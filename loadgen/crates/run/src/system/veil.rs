@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, StageSample};
-use loadgen_scenario::{Distance, Scenario, Stage};
+use loadgen_scenario::{Distance, Scenario, Stage, VeilSettings};
 use loadgen_veil::{StartOptions, settings};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader_within};
 use tokio::time::Instant;
@@ -45,14 +45,18 @@ pub(super) struct Veil {
     timeout: Duration,
 }
 
-impl SystemUnderTest for Veil {
-    async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError> {
+impl Veil {
+    pub(super) async fn start(
+        options: &RunOptions,
+        veil: &VeilSettings,
+        folder: &Path,
+    ) -> Result<Self, RunError> {
         let RunOptions { scenario, program, retention, .. } = options;
         let wanted = &scenario.cluster;
         let nodes = if let Some(cluster) = options.cluster.clone() {
             Nodes::of(cluster)
         } else if let Some((addresses, access)) = options.nodes.clone() {
-            if wanted.distance != Distance::default() || wanted.programs.named().count() > 0 {
+            if wanted.distance != Distance::default() || veil.programs.named().count() > 0 {
                 let reason = "cluster.distance, program and upgrade_to need a cluster that the run starts: leave out --nodes";
                 return Err(DriverError::new(reason).into());
             }
@@ -61,27 +65,27 @@ impl SystemUnderTest for Veil {
             let LogDatabase { address: store, servers: database } = start_database(options, folder).await?;
             let placing = driver_options(options, folder);
             let options = StartOptions {
-                nodes: wanted.nodes + wanted.workers,
+                nodes: wanted.size(),
                 founders: wanted.nodes,
                 folder: folder.join("nodes"),
                 program: program.clone(),
                 raft: RaftConfig::default(),
                 sealing: SealingConfig {
-                    policy: settings::policy(wanted.policy),
-                    simulated_work: wanted.simulated_work,
+                    policy: settings::policy(veil.policy),
+                    simulated_work: veil.simulated_work,
                     ..SealingConfig::default()
                 },
                 seed: scenario.seed,
                 operations: snapshot_spacing(scenario),
                 links: placing.links,
-                tls: wanted.tls,
+                tls: veil.tls,
                 limits: wanted.limits,
-                slow_disk: wanted.slow_disk,
-                coordinator: settings::coordinator(wanted.coordinator),
+                slow_disk: veil.slow_disk,
+                coordinator: settings::coordinator(veil.coordinator),
                 store,
                 keep_data: retention.keeps(),
             };
-            let cluster = start_nodes(wanted.driver, placing, options, wanted.programs.clone()).await?;
+            let cluster = start_nodes(wanted.driver, placing, options, veil.programs.clone()).await?;
             Nodes { database, ..Nodes::of(cluster) }
         };
         let network = nodes.access.over(nodes.transport.clone())?;
@@ -95,7 +99,9 @@ impl SystemUnderTest for Veil {
             timeout: scenario.load.settle_timeout(),
         })
     }
+}
 
+impl SystemUnderTest for Veil {
     fn nodes(&self) -> &Nodes {
         &self.nodes
     }

@@ -12,8 +12,8 @@ fn parse(tables: &str) -> Result<Scenario, String> {
 }
 
 fn request(keys: &str) -> Request {
-    let custom = parse(&format!("[client.http.a]\n{keys}")).unwrap().cluster.custom.unwrap();
-    let Driving::Http(requests) = custom.client.driving else { unreachable!() };
+    let system = parse(&format!("[client.http.a]\n{keys}")).unwrap().cluster.user_system().unwrap().clone();
+    let Driving::Http(requests) = system.client.driving else { unreachable!() };
     requests["a"].clone()
 }
 
@@ -82,7 +82,7 @@ fn the_rarest_of_many_names_are_only_reported_together_if_other_is_named() {
 
 #[test]
 fn one_request_may_have_the_name_of_a_standard_operation() {
-    let is_named = |tables: &str| parse(tables).unwrap().cluster.custom.unwrap().client.named.is_some();
+    let is_named = |tables: &str| parse(tables).unwrap().cluster.has_named_requests();
     assert!(is_named("client.http.write.request = 'PUT /'"));
     assert!(is_named("client.http = { read.request = 'GET /', setup.request = 'POST /' }"));
     assert!(!is_named("workload.name = 'load'\nload.mix.read = 1\nclient.http.read.request = 'GET /'"));
@@ -144,7 +144,7 @@ fn a_copy_of_a_scenario_has_no_secrets_and_keeps_all_else() {
     );
     assert_eq!(scenario.secret_variables().len(), 6);
     assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
-    let secrets = scenario.cluster.custom.unwrap().secrets();
+    let secrets = scenario.cluster.secrets();
     assert_eq!(secrets.redact("anna hush1 hush2 hush4"), "anna [redacted] [redacted] [redacted]");
 }
 
@@ -170,7 +170,7 @@ fn secrets_are_found_in_every_form() {
     assert_eq!(copy.matches("stays").count(), 3, "{copy}");
     assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
     assert_eq!(scenario.secret_variables()["VEIL_SECRET_AUTHORIZATION"], "Bearer {{hush6}}");
-    let secrets = scenario.cluster.custom.unwrap().secrets();
+    let secrets = scenario.cluster.secrets();
     assert_eq!(secrets.redact("hush1 hush2 hush3"), "[redacted] [redacted] [redacted]");
 }
 
@@ -229,7 +229,7 @@ fn a_marked_name_is_a_secret_wherever_the_user_has_chosen_it() {
                   http.save.request = 'GET /?address=hush%402'";
     let scenario = parse(tables).unwrap();
     assert_eq!(Vec::from_iter(scenario.secret_variables().into_values()), ["hush%402", "123", "hush1"]);
-    let mut secrets = scenario.cluster.custom.unwrap().secrets();
+    let mut secrets = scenario.cluster.secrets();
     secrets.add_fields(&json!({ "row": { "address": "hush3" } }));
     assert_eq!(secrets.redact("hush1 hush@2 hush3"), "[redacted] [redacted] [redacted]");
     assert!(parse(&tables.replace("'cvv'", "'vars.cvv'")).unwrap_err().contains("is not a single name"));

@@ -177,9 +177,9 @@ impl Capability {
 
     /// The same for other keys.
     pub(crate) fn missing_key(self, cluster: &Cluster) -> Option<(&'static str, &'static str)> {
-        if let (Self::Programs, Some(custom)) = (self, &cluster.custom) {
+        if let (Self::Programs, Some(node)) = (self, cluster.node()) {
             let missing = ("needs a second version", "[node.upgrade] with command, image, env or vars");
-            return (!custom.node.has_upgrade()).then_some(missing);
+            return (!node.has_upgrade()).then_some(missing);
         }
         let is_isolated = cluster.is_isolated();
         if self == Self::Calls && cluster.node_kind() == Commands && !is_isolated {
@@ -188,7 +188,9 @@ impl Capability {
         if self == Self::Requests && cluster.idempotent_requests().is_empty() {
             return Some(("needs an idempotent write", IDEMPOTENT));
         }
-        if self == Self::Programs && cluster.programs.initial == cluster.programs.upgraded {
+        if self == Self::Programs
+            && cluster.veil().is_none_or(|veil| veil.programs.initial == veil.programs.upgraded)
+        {
             return Some((
                 "needs two executables",
                 "cluster.program or cluster.upgrade_to to name another one",

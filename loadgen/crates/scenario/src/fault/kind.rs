@@ -13,7 +13,7 @@ use super::{
     BreakCall, Capability, CrashPoint, Definition, Effect, FaultKey, ProcessState, Properties, Settings,
     Site, Topology, ends::Ends, on_request, usual,
 };
-use crate::{Cluster, Driver, SystemProperties, keys::Key};
+use crate::{Cluster, Driver, keys::Key};
 
 /// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
 const LISTED_FIRST: [&str; 9] =
@@ -192,13 +192,13 @@ impl FaultKind {
     /// Why no driver can inject it into this cluster: what is wrong, and what is expected.
     pub(crate) fn obstacle(&self, cluster: &Cluster) -> Option<(&'static str, String)> {
         let least = match self.properties().least_nodes {
-            2 if SystemProperties::of(cluster.system).needs_odd_size && self.properties().has_one_target => 3,
+            2 if cluster.system.properties().needs_odd_size && self.properties().has_one_target => 3,
             least => least,
         };
         if cluster.nodes < least && !cluster.is_running() {
             return Some(("needs other nodes", format!("cluster.nodes to be at least {least}")));
         }
-        if cluster.workers > 0
+        if cluster.workers() > 0
             && (self.properties().has_one_target || self.own_targets(cluster.nodes).is_some())
         {
             return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));

@@ -146,7 +146,7 @@ fn templates(expected: &'static str) -> Format<Vec<(String, Template)>> {
     map(text()).read(move |item| Template::table(item, expected)).or_value(Vec::new())
 }
 
-/// What the nodes of a custom system are.
+/// What the nodes of the user's system are.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Node {

@@ -193,9 +193,9 @@ mod tests {
         let text = "version = 1\nnode = { compose = 'c.yaml', services = ['shop'], ports.client = 80 }\n\
             client = { secrets = ['pin', 'code'], http.probe.request = 'GET /' }\nload.stages = [{ for = '1s', rate = 1 }]";
         let mut scenario = Scenario::parse(text, "test").unwrap();
-        let custom = scenario.cluster.custom.as_mut().unwrap();
-        custom.folder = folder.path().to_owned();
-        let project = custom.compose().unwrap().unwrap();
+        let system = scenario.cluster.user_system_mut().unwrap();
+        system.folder = folder.path().to_owned();
+        let project = system.compose().unwrap().unwrap();
         let config = json!({
             "services": { "shop": {
                 "environment": {
@@ -212,9 +212,9 @@ mod tests {
             } },
             "secrets": { "a": { "file": "pem" }, "b": { "environment": "OTHER" }, "c": { "external": true } },
         });
-        custom.discover_secrets(&project, &config);
-        assert!(custom.vars().is_empty() && !scenario.to_redacted_toml().contains("hush"));
-        let secrets = Scenario::parse(&scenario.to_toml(), "test").unwrap().cluster.custom.unwrap().secrets();
+        system.discover_secrets(&project, &config);
+        assert!(system.vars().is_empty() && !scenario.to_redacted_toml().contains("hush"));
+        let secrets = Scenario::parse(&scenario.to_toml(), "test").unwrap().cluster.secrets();
         for end in "A B C D E F G H I J K L Line1 Line2 0123456789abcdefgh".split(' ') {
             assert_eq!(secrets.redact(&format!("hush{end}")), "[redacted]");
         }

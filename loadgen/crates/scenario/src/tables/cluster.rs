@@ -10,8 +10,8 @@ use super::{
     system,
 };
 use crate::{
-    Cluster, Coordinator, Custom, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy,
-    SlowDisk, System, SystemProperties,
+    Cluster, Coordinator, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy, SlowDisk,
+    System, UserSystem, VeilSettings,
     document::{Invalid, Item, Section, one_of, size},
     keys::{
         REQUIRED, Raw,
@@ -19,7 +19,7 @@ use crate::{
         format::*,
         table,
     },
-    node::Source,
+    node::{Node, Source},
 };
 
 const PROGRAM: &str = "the path of an executable such as \"./previous/veil\"";
@@ -27,18 +27,19 @@ const PROGRAM: &str = "the path of an executable such as \"./previous/veil\"";
 table! {
     ClusterKeys "cluster" "`[cluster]`" write(cluster: &Cluster) {
         /// Veil, or a [built-in system](../testing/external-systems.md)
-        system: System = choice(&System::ALL, System::name).or_omitted("veil") => system::written_name(cluster.system);
+        system: &'static str = word(&system::names()).or_omitted(VeilSettings::NAME)
+            => system::written_name(&cluster.system);
         /// its settings
-        etcd = subtable("etcd") => system::settings(cluster.system, "etcd");
+        etcd = subtable("etcd") => system::settings(&cluster.system, "etcd");
         /// its settings
-        mariadb = subtable("mariadb") => system::settings(cluster.system, "mariadb");
+        mariadb = subtable("mariadb") => system::settings(&cluster.system, "mariadb");
         /// its settings
-        galera = subtable("galera") => system::settings(cluster.system, "galera");
+        galera = subtable("galera") => system::settings(&cluster.system, "galera");
         /// 1, 3 or 5; with MariaDB, 1; of your own system, 1 to 9
         nodes = number().by_default("3") => cluster.nodes;
         /// up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them
         /// only by name, or as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
-        workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers;
+        workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers();
         /// processes, [containers](../testing/drivers.md#docker), [on several hosts](../testing/drivers.md#many-hosts), or
         /// [simulated](../testing/simulated-driver.md)
         driver: Option<Driver> = choice(&Driver::ALL, Driver::name).optional().by_default("\"process\"")
@@ -47,7 +48,7 @@ table! {
         hosts: Vec<Host> = list(subtable("host")).read(hosts).or_value(Vec::new())
             => (!cluster.hosts.is_empty()).then(|| Vec::from_iter(cluster.hosts.iter().map(HostKeys::write)));
         /// `false`: plain TCP; not in containers
-        tls: Option<bool> = flag().optional().by_default("true") => cluster.tls;
+        tls: Option<bool> = flag().optional().by_default("true") => cluster.has_tls();
         /// for each container, such as `0.5`
         cpus: Option<f64> = number().read(cpus).optional().by_default("no limit").only_for(ResourceLimits)
             => cluster.limits.cpus;
@@ -59,26 +60,27 @@ table! {
         disk: Option<u64> = bytes().optional().by_default("no limit").only_for(ResourceLimits)
             => cluster.limits.disk_bytes.map(size);
         /// one node whose disk is slow
-        slow_disk = subtable("slow_disk").only_for(VeilNodes) => cluster.slow_disk.map(SlowDiskKeys::write);
+        slow_disk = subtable("slow_disk").only_for(VeilNodes) => cluster.slow_disk().map(SlowDiskKeys::write);
         /// how a [worker](../internals/workers.md#policies) is chosen
         policy: Policy = choice(&Policy::ALL, Policy::name).or_omitted("health").only_for(VeilNodes)
-            => cluster.policy.name();
+            => cluster.veil().map(|veil| veil.policy.name());
         /// [added to each seal](../internals/workers.md#experiments), at most 10 s
         simulated_work: Duration = text().read(simulated_work).or_omitted("0s").only_for(VeilNodes)
-            => cluster.simulated_work;
+            => cluster.veil().map(|veil| veil.simulated_work);
         /// a [strategy](../internals/coordinators.md), or a table
         coordinator: Coordinator =
             either(strategy(), subtable("coordinator")).read(coordinator).or("raft").only_for(VeilNodes)
-            => Some(&cluster.coordinator).filter(|own| **own != Default::default()).map(CoordinatorKeys::write);
+            => cluster.veil().map(|veil| &veil.coordinator).filter(|own| **own != Default::default())
+                .map(CoordinatorKeys::write);
         /// keep the log [in a database](../operating/sql-store.md#experiments). With processes, without `slow_disk`
-        store = text().only_for(VeilNodes) => cluster.store.as_ref().map(Database::text);
+        store = text().only_for(VeilNodes) => cluster.store().map(Database::text);
         /// the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.1. With processes or
         /// Docker. **The run executes it, so read a stranger's scenario first**
         program: Option<PathBuf> = path(PROGRAM).optional().by_default("the running program").only_for(VeilNodes)
-            => cluster.programs.initial;
+            => cluster.veil().and_then(|veil| veil.programs.initial.clone());
         /// the same for the fault `upgrade`
         upgrade_to: Option<PathBuf> = path(PROGRAM).optional().by_default("the running program").only_for(VeilNodes)
-            => cluster.programs.upgraded;
+            => cluster.veil().and_then(|veil| veil.programs.upgraded.clone());
         /// [round trips](scenarios.md#distance)
         distance = either(text(), map(text())) => cluster.distance.write().map(Raw);
     }
@@ -109,16 +111,27 @@ table! {
     }
 }
 
-pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cluster, Invalid> {
-    let system = match keys.get("system") {
-        _ if custom.is_none() => keys.system()?,
-        None => System::Custom,
-        Some(item) => return Err(item.invalid("cannot be combined with [node]", "one or the other")),
-    };
-    let system = system::with_settings(system, keys)?;
-    let source = custom.as_ref().map(|custom| &custom.node.source);
-    let running = custom.as_ref().map_or(0, |custom| custom.node.running());
-    let nodes = match (keys.nodes(), source) {
+pub(super) fn read(keys: &ClusterKeys, described: Option<Box<UserSystem>>) -> Result<Cluster, Invalid> {
+    let mut cluster = Cluster::new(system::read(keys, described)?, 0);
+    cluster.nodes = nodes(keys, &cluster)?;
+    cluster.driver =
+        keys.driver()?.unwrap_or(cluster.source().map_or(Driver::Process, |source| source.drivers()[0]));
+    match &mut cluster.system {
+        System::Veil(settings) => **settings = veil(keys, cluster.nodes, cluster.driver)?,
+        _ => check_other_system(&cluster, keys)?,
+    }
+    cluster.hosts = keys.hosts()?;
+    cluster.limits =
+        NodeLimits { cpus: keys.cpus()?, memory_bytes: keys.memory()?, disk_bytes: keys.disk()? };
+    if let Some(item) = keys.distance() {
+        cluster.distance = Distance::read(&item, cluster.size())?;
+    }
+    Ok(cluster)
+}
+
+fn nodes(keys: &ClusterKeys, cluster: &Cluster) -> Result<u32, Invalid> {
+    let (system, running) = (&cluster.system, cluster.node().map_or(0, Node::running));
+    Ok(match (keys.nodes(), cluster.source()) {
         (None, _) if running > 0 => running,
         (Some(item), _) if running > 0 => {
             item.integer_among(&[running], "the number of addresses in node.address")?
@@ -127,37 +140,28 @@ pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cl
         (Some(item), Some(Source::Compose { services, .. })) => {
             item.integer_among(&[services.len() as u32], "the number of node.services")?
         }
-        (Some(item), _) if SystemProperties::of(system).has_node_config => item.integer_among(
+        (Some(item), _) if system.properties().has_workers => item.integer_among(
             &[1, 3, 5],
             "1, 3 or 5, which are the nodes that vote. Add further servers with cluster.workers: nodes = 5 and workers = 5 make ten",
         )?,
-        (Some(item), _) if SystemProperties::of(system).needs_odd_size => {
+        (Some(item), _) if system.properties().needs_odd_size => {
             item.integer_among(&[1, 3, 5], "1, 3 or 5")?
         }
         (Some(item), _) => item.integer_u32(1..=system.most_nodes())?,
         (None, _) => system.most_nodes().min(3),
-    };
-    let driver = keys.driver()?.unwrap_or(source.map_or(Driver::Process, |source| source.drivers()[0]));
-    suits_cluster(system, source, nodes, driver, keys)?;
-    let workers = keys.workers()?;
-    Ok(Cluster {
-        system,
-        nodes,
-        workers,
-        driver,
-        hosts: keys.hosts()?,
-        limits: NodeLimits { cpus: keys.cpus()?, memory_bytes: keys.memory()?, disk_bytes: keys.disk()? },
-        tls: keys.tls()?.unwrap_or(SystemProperties::of(system).has_tls),
+    })
+}
+
+fn veil(keys: &ClusterKeys, nodes: u32, driver: Driver) -> Result<VeilSettings, Invalid> {
+    Ok(VeilSettings {
+        workers: keys.workers()?,
+        tls: keys.tls()?.unwrap_or(true),
         slow_disk: keys.slow_disk().map(|item| slow_disk(&item, nodes)).transpose()?,
         policy: keys.policy()?,
         simulated_work: keys.simulated_work()?,
         coordinator: keys.coordinator()?,
         store: keys.store().map(|item| store(&item, driver, keys)).transpose()?,
         programs: NodePrograms { initial: keys.program()?, upgraded: keys.upgrade_to()? },
-        distance: keys
-            .distance()
-            .map_or(Ok(Distance::default()), |item| Distance::read(&item, nodes + workers))?,
-        custom,
     })
 }
 
@@ -226,36 +230,28 @@ fn cpus(item: &Item) -> Result<f64, Invalid> {
 }
 
 /// Checks that a cluster of another system uses no features that only Veil has.
-fn suits_cluster(
-    system: System,
-    source: Option<&Source>,
-    nodes: u32,
-    driver: Driver,
-    cluster: &ClusterKeys,
-) -> Result<(), Invalid> {
-    if SystemProperties::of(system).has_node_config {
-        return Ok(());
-    }
-    let name = system.name();
+fn check_other_system(cluster: &Cluster, keys: &ClusterKeys) -> Result<(), Invalid> {
+    let Cluster { ref system, nodes, driver, .. } = *cluster;
+    let (name, source) = (system.name(), cluster.source());
     if nodes > system.most_nodes() {
         let wrong = format!("{nodes} cannot be combined with system = \"{name}\"");
-        return Err(cluster.invalid("nodes", wrong, system.most_nodes()));
+        return Err(keys.invalid("nodes", wrong, system.most_nodes()));
     }
     if let Some(source) = source.filter(|source| !source.drivers().contains(&driver)) {
         let names: Vec<_> = source.drivers().iter().map(|driver| driver.name()).collect();
         let wrong = format!("\"{}\" cannot be combined with node.{}", driver.name(), source.key());
-        return Err(cluster.invalid("driver", wrong, one_of(&names)));
+        return Err(keys.invalid("driver", wrong, one_of(&names)));
     }
     if source.is_none() && driver != Driver::Process {
         let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
-        return Err(cluster.invalid("driver", wrong, "\"process\""));
+        return Err(keys.invalid("driver", wrong, "\"process\""));
     }
     let table = ClusterKeys::table();
-    let limit = table.given(ResourceLimits, cluster).filter(|_| !matches!(source, Some(Source::Image(_))));
-    if let Some(item) = table.given(VeilNodes, cluster).or(limit) {
+    let limit = table.given(ResourceLimits, keys).filter(|_| !matches!(source, Some(Source::Image(_))));
+    if let Some(item) = table.given(VeilNodes, keys).or(limit) {
         return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
     }
-    match cluster.get("tls") {
+    match keys.get("tls") {
         Some(item) if item.boolean()? => {
             let wrong = format!("true cannot be combined with system = \"{name}\"");
             Err(item.invalid(wrong, "false: its nodes speak plain TCP, on loopback"))

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use super::mix;
 use crate::{
-    Arrival, Custom, Images, Load, Origin, SplitError, Stage,
+    Arrival, Cluster, Images, Load, Origin, SplitError, Stage, UserSystem,
     client::OperationNames,
     document::{Invalid, Item, MAX_DURATION, Section},
     keys::{REQUIRED, Raw, format::*, one_per_line, table},
@@ -59,11 +59,11 @@ table! {
     }
 }
 
-pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Invalid> {
+pub(super) fn read(keys: &LoadKeys, cluster: &Cluster) -> Result<Load, Invalid> {
     // A command starts when another has ended, whatever rate the stages have.
-    let has_commands = custom.is_some_and(|custom| custom.commands.is_some());
+    let has_commands = cluster.runs_commands();
     let arrival = keys.arrival().map(|arrival| if has_commands { Arrival::Closed } else { arrival })?;
-    let flows = custom.map(Custom::flow_loads).unwrap_or_default();
+    let flows = cluster.user_system().map(UserSystem::flow_loads).unwrap_or_default();
     let load = Load {
         clients: keys.clients()?,
         generators: keys.generators()?,
@@ -76,7 +76,7 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
         },
         timeout: keys.timeout()?,
         stages: stages(keys, arrival, has_commands)?,
-        mix: custom.map_or_else(|| mix::mix(keys), |custom| mix::custom(keys, custom))?,
+        mix: mix::read(keys, cluster)?,
         images: keys.images()?,
         photo_size: keys.photo_size()?,
         multicast: keys.multicast()?,
@@ -86,7 +86,9 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
     if let Err(SplitError { generators, expected }) = load.can_be_split(load.generators) {
         return Err(keys.invalid("generators", format_args!("{generators} are too many"), expected));
     }
-    if load.photo_size.is_some() && (load.images != Images::Photos || custom.is_some()) {
+    if load.photo_size.is_some()
+        && (load.images != Images::Photos || !cluster.system.properties().keeps_directory)
+    {
         return Err(keys.invalid(
             "photo_size",
             "only applies to the generated photos of Veil's users",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Custom, OperationId, OperationKind,
+    Cluster, OperationId, OperationKind, UserSystem,
     client::OperationNames,
     document::{Invalid, Item, Section, one_of, quoted},
     keys::Raw,
@@ -15,7 +15,10 @@ const EVERYTHING: &str = "everything";
 /// The weight of every operation, zeros included.
 type Mix = BTreeMap<OperationId, u32>;
 
-pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
+pub(crate) fn read(load: &Section, cluster: &Cluster) -> Result<Mix, Invalid> {
+    if let Some(system) = cluster.user_system() {
+        return of_user_system(load, system);
+    }
     match load.get("mix") {
         None => Ok(OperationKind::ALL.map(|kind| (kind.into(), kind.default_weight())).into()),
         Some(item) if item.is_string() => named(&item),
@@ -24,13 +27,13 @@ pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
 }
 
 /// The mix of a standard workload, or of named requests.
-pub(crate) fn custom(load: &Section, custom: &Custom) -> Result<Mix, Invalid> {
-    let usual: Mix = match &custom.client.named {
+fn of_user_system(load: &Section, system: &UserSystem) -> Result<Mix, Invalid> {
+    let usual: Mix = match &system.client.named {
         Some(named) => named.mix(),
-        None => custom.workload.model.mix().iter().map(|&(kind, weight)| (kind.into(), weight)).collect(),
+        None => system.workload.model.mix().iter().map(|&(kind, weight)| (kind.into(), weight)).collect(),
     };
     let kinds: Vec<_> = usual.keys().copied().collect();
-    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, custom.operation_names()))
+    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, system.operation_names()))
 }
 
 fn named(item: &Item) -> Result<Mix, Invalid> {

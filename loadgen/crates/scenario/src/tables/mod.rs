@@ -91,11 +91,11 @@ impl Scenario {
         let seed = root.seed()?;
         // This only checks `[matrix]` and `repeat`. [`Experiment`] applies them.
         matrix::check(&root)?;
-        let custom = user_system::read(&root, text)?;
-        let cluster = cluster::read(&ClusterKeys::within(&root, "cluster")?, custom)?;
+        let described = user_system::read(&root, text)?;
+        let cluster = cluster::read(&ClusterKeys::within(&root, "cluster")?, described)?;
         let section = LoadKeys::within(&root, "load")?;
-        let load = load::read(&section, cluster.custom.as_deref())?;
-        system::suits_load(cluster.system, &load, &section)?;
+        let load = load::read(&section, &cluster)?;
+        system::suits_load(&cluster.system, &load, &section)?;
         let faults = fault::faults(root.fault(), &load, &cluster)?;
         let chaos = match root.chaos() {
             Some(item) if faults.is_empty() => {
@@ -128,7 +128,7 @@ impl Scenario {
         let Self { cluster, load, faults, chaos, pass, .. } = self;
         let mut tables =
             vec![RootKeys::write(self).to_string(), format!("[cluster]\n{}", ClusterKeys::write(cluster))];
-        tables.extend(cluster.custom.as_ref().map(|custom| custom.to_toml()));
+        tables.extend(cluster.user_system().map(|system| system.to_toml()));
         tables.push(format!("[load]\n{}", LoadKeys::write(load, self.operation_names())));
         tables.extend(faults.iter().map(|fault| format!("[[fault]]\n{}", fault::write(fault, cluster))));
         tables.extend(chaos.iter().map(|chaos| format!("[chaos]\n{}", ChaosKeys::write(chaos))));
@@ -139,12 +139,14 @@ impl Scenario {
     /// The same for a file that others may see. It takes its secrets from the [environment](Self::secret_variables).
     pub fn to_redacted_toml(&self) -> String {
         let mut redacted = self.clone();
-        redacted.cluster.custom = self.cluster.custom.as_ref().map(|custom| Box::new(custom.redacted()));
+        if let Some(system) = redacted.cluster.user_system_mut() {
+            system.redact();
+        }
         redacted.to_toml()
     }
 
     /// The environment variables that [`Self::to_redacted_toml`] names in the place of secrets.
     pub fn secret_variables(&self) -> BTreeMap<String, String> {
-        self.cluster.custom.as_ref().map(|custom| custom.secret_variables()).unwrap_or_default()
+        self.cluster.user_system().map(|system| system.secret_variables()).unwrap_or_default()
     }
 }

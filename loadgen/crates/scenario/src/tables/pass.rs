@@ -54,8 +54,8 @@ fn latency_tolerance(item: &Item) -> Result<f64, Invalid> {
 }
 
 fn history(item: Option<Item>, cluster: &Cluster) -> Result<Vec<HistoryCheck>, Invalid> {
-    let (required, possible) = match &cluster.custom {
-        Some(custom) => custom.checks(),
+    let (required, possible) = match cluster.user_system() {
+        Some(system) => system.checks(),
         None if item.is_none() => return Ok(HistoryCheck::ALL.into()),
         None => (Vec::new(), HistoryCheck::ALL.into()),
     };
@@ -107,7 +107,7 @@ fn limit(item: &Item, faults: Option<usize>, cluster: &Cluster) -> Result<Limit,
             item.invalid("the resources of running nodes are not measured", "nodes that the run starts")
         );
     }
-    let last = u64::from(cluster.nodes) + u64::from(cluster.workers);
+    let last = u64::from(cluster.size());
     let named = limit.resource().and_then(|metric| metric.node);
     if let Some(node) = named.filter(|node| !(1..=last).contains(node)) {
         return Err(item.invalid(format!("there is no n{node}"), format!("a node up to n{last}")));

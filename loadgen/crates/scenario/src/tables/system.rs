@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use super::cluster::ClusterKeys;
 use crate::{
-    EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
-    SystemProperties,
+    BuiltInServer, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings,
+    MariaDbUpdate, System, UserSystem, VeilSettings,
     document::{Invalid, Item, Section},
     keys::{Entries, format::*, table},
 };
@@ -54,36 +55,53 @@ table! {
     }
 }
 
-/// Reads the settings of this system from `[cluster]`.
-pub(crate) fn with_settings(system: System, cluster: &Section) -> Result<System, Invalid> {
-    let mut others = System::ALL.into_iter().map(System::name).filter(|name| *name != system.name());
+/// The values of `cluster.system`.
+pub(super) fn names() -> Vec<&'static str> {
+    [VeilSettings::NAME].into_iter().chain(BuiltInServer::ALL.map(BuiltInServer::name)).collect()
+}
+
+/// The system that `[node]` describes, or else the one that `[cluster]` names. Veil's settings depend on other keys, and
+/// are read later.
+pub(super) fn read(cluster: &ClusterKeys, described: Option<Box<UserSystem>>) -> Result<System, Invalid> {
+    let system = match (described, cluster.get("system")) {
+        (Some(system), None) => System::User(system),
+        (Some(_), Some(item)) => {
+            return Err(item.invalid("cannot be combined with [node]", "one or the other"));
+        }
+        (None, _) => {
+            let name = cluster.system()?;
+            let server = BuiltInServer::ALL.into_iter().find(|server| server.name() == name);
+            server.map_or_else(|| VeilSettings::default().into(), System::BuiltIn)
+        }
+    };
+    let mut others = names().into_iter().filter(|name| *name != system.name());
     if let Some(item) = others.find_map(|name| cluster.get(name)) {
         let wrong = format!("given with system = \"{}\"", system.name());
         return Err(item.invalid(wrong, "the settings of that system only"));
     }
-    let Some(item) = cluster.get(system.name()) else { return Ok(system) };
-    Ok(match system {
-        System::Etcd(_) => System::Etcd(etcd(&EtcdKeys::of(&item)?)?),
-        System::MariaDb(_) => System::MariaDb(mariadb(&MariaDbKeys::of(&item)?)?),
-        System::Galera(_) => System::Galera(galera(&GaleraKeys::of(&item)?)?),
-        _ => system,
-    })
+    let (System::BuiltIn(server), Some(item)) = (&system, cluster.get(system.name())) else {
+        return Ok(system);
+    };
+    Ok(System::BuiltIn(match server {
+        BuiltInServer::Etcd(_) => BuiltInServer::Etcd(etcd(&EtcdKeys::of(&item)?)?),
+        BuiltInServer::MariaDb(_) => BuiltInServer::MariaDb(mariadb(&MariaDbKeys::of(&item)?)?),
+        BuiltInServer::Galera(_) => BuiltInServer::Galera(galera(&GaleraKeys::of(&item)?)?),
+    }))
 }
 
-/// The value of `system`. A custom system has none.
-pub(super) fn written_name(system: System) -> Option<&'static str> {
-    System::ALL.into_iter().map(System::name).find(|name| *name == system.name())
+/// The value of `system`. The user's own has none.
+pub(super) fn written_name(system: &System) -> Option<&'static str> {
+    names().into_iter().find(|name| *name == system.name())
 }
 
 /// The settings of the system, if they belong under this key.
-pub(super) fn settings(system: System, key: &str) -> Option<Entries> {
-    match system {
-        _ if system.name() != key => None,
-        System::Etcd(settings) => Some(EtcdKeys::write(settings)),
-        System::MariaDb(settings) => Some(MariaDbKeys::write(settings)),
-        System::Galera(settings) => Some(GaleraKeys::write(settings)),
-        _ => None,
-    }
+pub(super) fn settings(system: &System, key: &str) -> Option<Entries> {
+    let System::BuiltIn(server) = *system else { return None };
+    (server.name() == key).then(|| match server {
+        BuiltInServer::Etcd(settings) => EtcdKeys::write(settings),
+        BuiltInServer::MariaDb(settings) => MariaDbKeys::write(settings),
+        BuiltInServer::Galera(settings) => GaleraKeys::write(settings),
+    })
 }
 
 fn mariadb(keys: &MariaDbKeys) -> Result<MariaDbSettings, Invalid> {
@@ -119,20 +137,21 @@ fn milliseconds(item: &Item) -> Result<Duration, Invalid> {
 }
 
 /// Checks that the load has only operations that the system supports.
-pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Result<(), Invalid> {
-    if load.multicast && !SystemProperties::of(system).has_multicast {
+pub(crate) fn suits_load(system: &System, load: &Load, section: &Section) -> Result<(), Invalid> {
+    if load.multicast && !system.properties().has_multicast {
         let wrong = format!("true cannot be combined with system = \"{}\"", system.name());
         return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
     }
-    if !load.request_ids && !SystemProperties::of(system).has_plain_writes {
+    if !load.request_ids && !system.properties().has_plain_writes {
         let wrong = format!("false cannot be combined with system = \"{}\"", system.name());
         return Err(section.invalid("request_ids", wrong, "true, or system = \"etcd\""));
     }
+    let System::BuiltIn(_) = system else { return Ok(()) };
     let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).filter_map(|(id, _)| id.built_in());
-    match asked.find(|kind| SystemProperties::of(system).keeps_directory && !system.offers(*kind)) {
+    match asked.find(|kind| !BuiltInServer::OPERATIONS.contains(kind)) {
         Some(kind) => {
             let wrong = format!("{} cannot be combined with system = \"{}\"", kind.name(), system.name());
-            let offered = System::OPERATIONS.map(|kind| kind.name()).join(", ");
+            let offered = BuiltInServer::OPERATIONS.map(|kind| kind.name()).join(", ");
             Err(section.invalid("mix", wrong, format!("none but {offered}")))
         }
         None => Ok(()),

@@ -3,7 +3,7 @@
 use veil_types::text::folded;
 
 use crate::{
-    Cluster, Database, Load, Member, SystemProperties, Target,
+    Cluster, Database, Load, Member, Target,
     client::NEEDS_STATUS,
     document::{Invalid, Item, Section},
     fault::{CallPoint, Capability, FaultKind, NodeKind},
@@ -52,7 +52,7 @@ fn keywords(kind: &FaultKind, cluster: &Cluster, has_trigger: bool) -> Vec<Targe
         (Target::Leader, true),
         (Target::Follower, cluster.nodes > 1),
         // The nodes of other systems assign no tasks.
-        (Target::Coordinator, SystemProperties::of(cluster.system).has_coordinator),
+        (Target::Coordinator, cluster.system.properties().has_coordinator),
         (Target::Random, true),
         (Target::Minority, several && cluster.nodes > 2),
         (Target::Majority, several),
@@ -70,7 +70,7 @@ fn given(
     load: &Load,
     has_trigger: bool,
 ) -> Result<Target, Invalid> {
-    let servers = cluster.store.as_ref().map_or(0, Database::servers);
+    let servers = cluster.store().map_or(0, Database::servers);
     let range = |letter, count| match count {
         0 => None,
         1 => Some(format!("{letter}1")),
@@ -78,7 +78,7 @@ fn given(
     };
     let keywords = keywords(kind, cluster, has_trigger);
     let mut listed: Vec<_> = keywords.iter().map(Target::to_string).collect();
-    listed.extend(range('n', cluster.nodes + cluster.workers));
+    listed.extend(range('n', cluster.size()));
     listed.extend(range('d', servers));
     listed.extend((cluster.node_kind() == NodeKind::Compose).then(|| "the name of a service".to_owned()));
     let expected = format!("one of {}", listed.join(", "));
@@ -87,7 +87,7 @@ fn given(
     if let Some(keyword) = keywords.into_iter().find(|keyword| keyword.to_string() == text) {
         return Ok(keyword);
     }
-    let workers = u64::from(cluster.nodes) + 1..=u64::from(cluster.nodes + cluster.workers);
+    let workers = u64::from(cluster.nodes) + 1..=u64::from(cluster.size());
     let named = |name: &str| {
         let worker = workers.clone().find(|worker| Member::Node(*worker).to_string() == folded(name));
         worker.map_or_else(|| cluster.nodes_named(name), |worker| vec![worker])

@@ -189,7 +189,7 @@ fn what_a_driver_cannot_do_is_told_before_anything_is_started() {
     );
     inside.cluster.driver = Driver::Docker;
     assert!(inside.clone().settle().is_ok());
-    inside.cluster.tls = false;
+    inside.cluster.system = VeilSettings { tls: false, ..VeilSettings::default() }.into();
     assert_eq!(
         inside.settle().unwrap_err().to_string(),
         "cluster.tls: false is not available with the docker driver: plain TCP is for nodes on loopback alone"

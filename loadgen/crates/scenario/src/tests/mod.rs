@@ -63,10 +63,10 @@ limits = [
 #[test]
 fn another_system_is_written_as_it_was_read() {
     for (cluster, system) in [
-        ("system = 'etcd'", System::Etcd(EtcdSettings::DEFAULT)),
+        ("system = 'etcd'", BuiltInServer::Etcd(EtcdSettings::DEFAULT)),
         (
             "system = 'etcd'\netcd = { heartbeat = '20ms', election = '100ms', read = 'serializable' }",
-            System::Etcd(EtcdSettings {
+            BuiltInServer::Etcd(EtcdSettings {
                 heartbeat: Duration::from_millis(20),
                 election: Duration::from_millis(100),
                 read: EtcdRead::Serializable,
@@ -74,15 +74,15 @@ fn another_system_is_written_as_it_was_read() {
         ),
         (
             "system = 'mariadb'\nmariadb = { update = 'read_then_write', flush = 'second' }",
-            System::MariaDb(MariaDbSettings {
+            BuiltInServer::MariaDb(MariaDbSettings {
                 update: MariaDbUpdate::ReadThenWrite,
                 flush: MariaDbFlush::Second,
             }),
         ),
-        ("system = 'galera'", System::Galera(GaleraSettings::DEFAULT)),
+        ("system = 'galera'", BuiltInServer::Galera(GaleraSettings::DEFAULT)),
         (
             "system = 'galera'\ngalera = { suspect_timeout = '1500ms', sync_wait = false, flush = 'second' }",
-            System::Galera(GaleraSettings {
+            BuiltInServer::Galera(GaleraSettings {
                 suspect_timeout: Duration::from_millis(1500),
                 sync_wait: false,
                 flush: MariaDbFlush::Second,
@@ -90,7 +90,8 @@ fn another_system_is_written_as_it_was_read() {
         ),
     ] {
         let scenario = parse(&format!("{LEAST}[cluster]\n{cluster}\n"));
-        assert_eq!((scenario.cluster.system, scenario.cluster.tls), (system, false));
+        assert_eq!(scenario.cluster.system, System::BuiltIn(system));
+        assert!(scenario.to_toml().contains("\ntls = false\n"));
         assert_eq!(parse(&scenario.to_toml()), scenario);
     }
 }
@@ -271,7 +272,7 @@ fn quantiles_over_faults_are_read() {
 #[test]
 fn a_slow_disk_is_read_as_written() {
     let scenario = parse(&format!("{LEAST}[cluster]\nslow_disk = {{ node = 2, sync = \"20ms\" }}\n"));
-    assert_eq!(scenario.cluster.slow_disk, Some(SlowDisk { node: 2, sync: Duration::from_millis(20) }));
+    assert_eq!(scenario.cluster.slow_disk(), Some(SlowDisk { node: 2, sync: Duration::from_millis(20) }));
     assert!(scenario.to_toml().contains("\nslow_disk = { node = 2, sync = \"20ms\" }\n"));
 }
 
@@ -290,7 +291,7 @@ fn a_coordinator_is_a_strategy_or_a_table_and_written_with_all_timeouts() {
     let coordinator = |value: &str| {
         let scenario = parse(&format!("{LEAST}[cluster]\ncoordinator = {value}\n"));
         assert_eq!(parse(&scenario.to_toml()), scenario);
-        (scenario.cluster.coordinator, scenario.to_toml())
+        (scenario.cluster.veil().unwrap().coordinator, scenario.to_toml())
     };
     for strategy in Coordinator::STRATEGIES {
         let (read, _) = coordinator(&format!("\"{strategy}\""));
@@ -313,7 +314,7 @@ fn a_coordinator_is_a_strategy_or_a_table_and_written_with_all_timeouts() {
 fn a_database_for_the_log_is_written_if_it_is_given() {
     let scenario = parse(&format!("{LEAST}[cluster]\nstore = \"mysql://root@127.0.0.1/veil\"\n"));
     assert_eq!(parse(&scenario.to_toml()), scenario);
-    assert_eq!(scenario.cluster.store, Some(Database::Existing("mysql://root@127.0.0.1/veil".to_owned())));
+    assert_eq!(scenario.cluster.store(), Some(&Database::Existing("mysql://root@127.0.0.1/veil".to_owned())));
     assert!(!parse(LEAST).to_toml().contains("store"));
 }
 

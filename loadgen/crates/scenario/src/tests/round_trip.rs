@@ -162,20 +162,18 @@ fn cluster() -> impl Strategy<Value = Cluster> {
     let work = (0u64..10_000_000_000).prop_map(Duration::from_nanos);
     ((nodes, 0u32..=4), any::<bool>(), cpus, size(), size(), slow, (policy, work)).prop_map(
         |((nodes, workers), tls, cpus, memory_bytes, disk_bytes, slow, (policy, simulated_work))| Cluster {
-            custom: None,
-            system: System::Veil,
+            system: System::from(VeilSettings {
+                workers,
+                tls,
+                slow_disk: slow.map(|(node, sync)| SlowDisk { node: node.min(nodes), sync }),
+                policy,
+                simulated_work,
+                ..VeilSettings::default()
+            }),
             nodes,
-            workers,
             driver: Driver::Process,
             hosts: if tls { hosts() } else { Vec::new() },
-            tls,
             limits: NodeLimits { cpus, memory_bytes, disk_bytes },
-            slow_disk: slow.map(|(node, sync)| SlowDisk { node: node.min(nodes), sync }),
-            policy,
-            simulated_work,
-            coordinator: Default::default(),
-            store: None,
-            programs: Default::default(),
             distance: Default::default(),
         },
     )

@@ -4,14 +4,14 @@ use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
 use toml::{Table, Value};
 
-use super::Custom;
+use super::UserSystem;
 use crate::{
     client::Driving,
     node::{COMPOSE_TIMEOUT, Probe},
     template::TemplateError,
 };
 
-impl Custom {
+impl UserSystem {
     /// The ports at which the client, or a command that runs on this machine, may connect to this machine.
     fn local_ports(&self) -> Vec<u16> {
         let section = |name| self.verbatim.get(name);
@@ -117,8 +117,9 @@ mod tests {
                 "version = 1\nnode.compose = 'c.yaml'\nnode.services = ['app']\nnode.ports.client = 80\n\
                  client.http.home.request = 'GET /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{key}"
             );
-            let custom = crate::Scenario::parse(&text, "a.toml").unwrap().cluster.custom.unwrap();
-            assert_eq!(custom.compose().unwrap().unwrap().local_ports.contains(&5432), expected, "{key}");
+            let system =
+                crate::Scenario::parse(&text, "a.toml").unwrap().cluster.user_system().unwrap().clone();
+            assert_eq!(system.compose().unwrap().unwrap().local_ports.contains(&5432), expected, "{key}");
         }
     }
 
@@ -134,8 +135,9 @@ mod tests {
                 "version = 1\nnode.compose = 'c.yaml'\nnode.services = ['app']\nnode.ports.client = 80\n\
                  client.http.home.request = 'GET /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{key}"
             );
-            let custom = crate::Scenario::parse(&text, "a.toml").unwrap().cluster.custom.unwrap();
-            assert_eq!(custom.compose().unwrap().unwrap().has_programs, expected, "{key}");
+            let system =
+                crate::Scenario::parse(&text, "a.toml").unwrap().cluster.user_system().unwrap().clone();
+            assert_eq!(system.compose().unwrap().unwrap().has_programs, expected, "{key}");
         }
     }
 }

@@ -30,7 +30,7 @@ const NEEDS_WORKLOAD: &str = "[workload] with a name, because the client perform
 /// The description of a system under test. Running it starts the programs that it names.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
-pub struct Custom {
+pub struct UserSystem {
     /// The folder to which its paths are relative; by default, that of the scenario file.
     pub folder: PathBuf,
     /// What the nodes are.
@@ -54,7 +54,7 @@ pub struct Custom {
     verbatim: Table,
 }
 
-impl Custom {
+impl UserSystem {
     /// The values of `[vars]`, with the environment variables that they name.
     pub fn vars(&self) -> Table {
         self.verbatim.get("vars").and_then(Value::as_table).map(resolved).unwrap_or_default()
@@ -186,8 +186,8 @@ fn resolved(vars: &Table) -> Table {
     own.filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?))).collect()
 }
 
-/// Reads the custom system of the scenario with this `text`, if it has one.
-pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, Invalid> {
+/// Reads the system that the scenario with this `text` describes, if it has `[node]`.
+pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<UserSystem>>, Invalid> {
     let Some(node) = root.get("node") else {
         return match VERBATIM.into_iter().find_map(|key| root.get(key)) {
             Some(item) => Err(item.invalid(
@@ -243,7 +243,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     }
     let checks = checks::read(root)?;
     let (databases, data_rules) = data::read(root, &checks, &[])?;
-    Ok(Some(Box::new(Custom {
+    Ok(Some(Box::new(UserSystem {
         folder,
         node,
         client,
@@ -258,25 +258,25 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     })))
 }
 
-/// Checks that a custom system fits the rest of its scenario.
+/// Checks that the user's system fits the rest of its scenario.
 pub(crate) fn check(root: &Section, cluster: &Cluster, load: &Load) -> Result<(), Invalid> {
-    let Some(custom) = &cluster.custom else { return Ok(()) };
+    let Some(system) = cluster.user_system() else { return Ok(()) };
     if let Some(id) =
-        custom.node.overridden().find(|id| *id > u64::from(cluster.nodes) && !custom.node.is_running())
+        system.node.overridden().find(|id| *id > u64::from(cluster.nodes) && !system.node.is_running())
     {
         return Err(root.invalid("node", format!("there is no n{id}"), format!("n1 to n{}", cluster.nodes)));
     }
     if load.from == Origin::Inside || load.images != Images::Photos {
         return Err(root.invalid("load", "from and images cannot be combined with [node]", "no such key"));
     }
-    let (Driving::Http(requests), None) = (&custom.client.driving, &custom.client.named) else {
+    let (Driving::Http(requests), None) = (&system.client.driving, &system.client.named) else {
         return Ok(());
     };
-    if custom.workload.isolation.starts_with("strong-session") {
-        let wrong = format!("HTTP templates have no sessions, which {} needs", custom.workload.isolation);
+    if system.workload.isolation.starts_with("strong-session") {
+        let wrong = format!("HTTP templates have no sessions, which {} needs", system.workload.isolation);
         return Err(root.invalid("client", wrong, "a client program, or another workload.isolation"));
     }
-    let model = custom.workload.model;
+    let model = system.workload.model;
     let needed = model.mix().iter().filter(|(kind, _)| load.sends(*kind) || Some(*kind) == model.probe());
     match needed.map(|(kind, _)| model.function(*kind)).find(|name| !requests.contains_key(name)) {
         Some(name) => Err(root.invalid(

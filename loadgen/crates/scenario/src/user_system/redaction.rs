@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use loadgen_cluster::{compose::ComposeOptions, mask::Mask};
 
-use super::Custom;
+use super::UserSystem;
 use crate::secrets::{DISCOVERED, Secrets, Tables};
 
-impl Custom {
+impl UserSystem {
     fn tables(&self) -> Tables<'_> {
         Tables { verbatim: &self.verbatim, is_running: self.node.is_running() }
     }
 
-    /// The same system, with environment variables in the place of its secrets when it is written.
-    pub(crate) fn redacted(&self) -> Self {
-        Self { verbatim: self.tables().redacted(), ..self.clone() }
+    /// Puts environment variables in the place of its secrets, for when it is written.
+    pub(crate) fn redact(&mut self) {
+        self.verbatim = self.tables().redacted();
     }
 
     /// The environment variables that a redacted copy of its scenario needs.

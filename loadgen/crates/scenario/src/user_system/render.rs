@@ -10,13 +10,13 @@ use loadgen_cluster::{
 use serde_json::{Map, Value as Json, json};
 use veil_types::NodeId;
 
-use super::{Custom, resolved};
+use super::{UserSystem, resolved};
 use crate::{
     node::{ActionCommand, Address, AddressError, Endpoint, Probe, Settings, Source, running::NAMES},
     template::{Template, TemplateError, render_command},
 };
 
-impl Custom {
+impl UserSystem {
     /// The placeholders for the node with this index. `addresses` has the host and the ports of each node.
     pub fn context(&self, addresses: &[Address], index: usize) -> Json {
         self.context_among(self.describe_all(addresses), index)

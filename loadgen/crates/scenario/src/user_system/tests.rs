@@ -39,9 +39,9 @@ fn placements() -> Vec<Placement> {
 
 #[test]
 fn placeholders_become_arguments_and_files() {
-    let custom = Scenario::parse(SCENARIO, "s").unwrap().cluster.custom.unwrap();
+    let system = Scenario::parse(SCENARIO, "s").unwrap().cluster.user_system().unwrap().clone();
     let [first, second] =
-        [0, 1].map(|index| custom.render(&placements(), index, Incarnation::FIRST).unwrap());
+        [0, 1].map(|index| system.render(&placements(), index, Incarnation::FIRST).unwrap());
     assert_eq!(first.commands, [["././db", "/a b; $(c)", ""]]);
     assert_eq!(second.commands, [["././db", "/a b; $(c)", "--join=21", ""]]);
     assert_eq!(first.files[0].1, "127.0.0.2 true ${#x} n2=127.0.0.1\n");
@@ -53,7 +53,7 @@ fn an_unknown_placeholder_is_named_with_those_that_exist() {
     let scenario = Scenario::parse(&SCENARIO.replace("{{ data }}", "{{ port.http }}"), "s").unwrap();
     let error = scenario
         .cluster
-        .custom
+        .user_system()
         .unwrap()
         .render(&placements(), 0, Incarnation::FIRST)
         .unwrap_err()
@@ -72,7 +72,7 @@ fn a_custom_scenario_is_read_back_as_it_was_written() {
 fn commands_choose_their_port_numbers_only_if_they_are_isolated() {
     let parse = |keys: &str| {
         let text = SCENARIO.replace(r#"ports = ["client", "peer"]"#, keys);
-        Scenario::parse(&text, "s").map(|scenario| scenario.cluster.custom.unwrap().node)
+        Scenario::parse(&text, "s").map(|scenario| scenario.cluster.node().unwrap().clone())
     };
     let node = parse("network = 'isolated'\nports = { client = 2379 }").unwrap();
     assert!(node.is_isolated());
@@ -122,10 +122,10 @@ fn what_cannot_work_is_refused_before_the_run() {
 #[test]
 fn a_replacement_and_an_upgrade_add_to_the_settings_of_a_node() {
     let text = format!("{SCENARIO}[node.replace]\nvars.sync = 'late'\n[node.upgrade]\ncommand = ['new']");
-    let custom = Scenario::parse(&text, "s").unwrap().cluster.custom.unwrap();
+    let system = Scenario::parse(&text, "s").unwrap().cluster.user_system().unwrap().clone();
     for (stage, program) in [(ProgramStage::Initial, "././db"), (ProgramStage::Upgraded, "new")] {
         for (is_replacement, sync) in [(false, "false"), (true, "late")] {
-            let spec = custom.render(&placements(), 1, Incarnation { stage, is_replacement }).unwrap();
+            let spec = system.render(&placements(), 1, Incarnation { stage, is_replacement }).unwrap();
             assert_eq!(spec.commands[0][0], program);
             assert!(spec.files[0].1.contains(sync), "{spec:?}");
         }

@@ -9,7 +9,7 @@ use std::{
 use loadgen_client::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op, Turn};
 use loadgen_record::{Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic};
 use loadgen_scenario::{
-    Custom, Load, OperationId,
+    Load, OperationId, UserSystem,
     client::{Flow, NamedRequests, Route},
     workload::{Answer, ModelSpec, Workload},
 };
@@ -43,7 +43,7 @@ pub(super) struct Clients {
     steering: Option<Mutex<Steering>>,
     /// Whether the workload is a set with its default mix. Any other mix is followed exactly.
     thins_reads: bool,
-    /// See [`Custom::keeps_results`].
+    /// See [`UserSystem::keeps_results`].
     keeps_results: bool,
     /// The run directory.
     run: PathBuf,
@@ -85,7 +85,7 @@ impl Prepared {
 impl Clients {
     /// Starts the clients, and waits until they know where to send. `out` is the folder of the generator.
     pub(super) async fn connect(
-        custom: &Custom,
+        custom: &UserSystem,
         load: &Load,
         task: &Task,
         out: &Path,

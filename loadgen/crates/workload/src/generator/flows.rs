@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::pool::Part;
 use loadgen_record::{Outcome, Reply};
-use loadgen_scenario::{Custom, OperationId, OutcomeKind, client::Flow};
+use loadgen_scenario::{OperationId, OutcomeKind, UserSystem, client::Flow};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -48,7 +48,7 @@ pub(super) struct Times {
 
 impl Flows {
     pub(super) fn new(
-        custom: &Custom,
+        custom: &UserSystem,
         idle: Option<VecDeque<u32>>,
         part: Part,
         recorders: [Recorder; 2],

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use loadgen_record::Outcome;
-use loadgen_scenario::{Load, System};
+use loadgen_scenario::{BuiltInServer, Load};
 use loadgen_systems::{Polling, StoreClient};
 use tokio::time::{Instant, timeout};
 use veil_client::Client;
@@ -25,16 +25,15 @@ pub(super) enum LoadTarget {
 }
 
 impl LoadTarget {
-    /// Connects to the nodes at these addresses, and waits until they have a leader.
+    /// Connects to the nodes at these addresses, which are Veil's if there is no `server`, and waits until they have a leader.
     pub(super) async fn connect(
-        system: System,
+        server: Option<BuiltInServer>,
         network: Arc<dyn Network>,
         nodes: Vec<String>,
         load: &Load,
         polling: Polling,
     ) -> Result<Self, GenerateError> {
-        let Some(store) = loadgen_systems::connect_with(system, load.request_ids, network.clone(), &nodes)?
-        else {
+        let Some(server) = server else {
             let client = Client::new(network, nodes, CONNECTIONS)?;
             if load.multicast {
                 client.multicast();
@@ -42,6 +41,7 @@ impl LoadTarget {
             wait_for_leader_within(&client, load.settle_timeout()).await?;
             return Ok(Self::Veil(client));
         };
+        let store = loadgen_systems::connect(server, load.request_ids, network, &nodes)?;
         let client = StoreClient::with_polling(store, nodes.len(), polling);
         match timeout(load.settle_timeout(), client.led()).await {
             Ok(()) => Ok(Self::Other(Arc::new(client))),

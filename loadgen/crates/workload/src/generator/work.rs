@@ -14,7 +14,7 @@ use loadgen_record::{
     Counted, HistoryRecord, LatencyLog, RecordError, file,
     tasks::{self, TaskCount},
 };
-use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
+use loadgen_scenario::{Arrival, BuiltInServer, Images, Load, OperationKind, OutcomeKind, Scenario, System};
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -72,15 +72,16 @@ pub(super) async fn generate(
     let load = scenario.load.clone();
     let names = scenario.operation_names();
     let max_operations = scenario.max_operations();
-    let custom = scenario.cluster.custom.as_ref();
-    let drain_timeout = custom.map_or(Load::MIN_SETTLE_TIMEOUT, |custom| custom.client.timeouts.convergence);
-    let with_flows = custom.filter(|_| !load.flows.is_empty()).cloned();
-    let (users, operations, before) = match custom {
-        Some(custom) => {
-            let clients = Clients::connect(custom, &load, &task, &out, feedback.clone()).await?;
+    let drain_timeout = scenario.cluster.convergence().unwrap_or(Load::MIN_SETTLE_TIMEOUT);
+    let mut with_flows = None;
+    let (users, operations, before) = match scenario.cluster.system {
+        System::User(custom) => {
+            let clients = Clients::connect(&custom, &load, &task, &out, feedback.clone()).await?;
+            with_flows = (!load.flows.is_empty()).then_some(custom);
             (Users::Standard(clients), Operations::standard(&load, scenario.seed, part), Vec::new())
         }
-        None => register(task, scenario, transport).await?,
+        System::Veil(_) => register(task, scenario, None, transport).await?,
+        System::BuiltIn(server) => register(task, scenario, Some(server), transport).await?,
     };
     // The run may be gone. The task that receives orders notices that.
     let tell = |report| drop(reporter.send(report));
@@ -185,18 +186,19 @@ async fn idle(
 async fn register(
     task: Task,
     scenario: Scenario,
+    server: Option<BuiltInServer>,
     transport: Arc<dyn Network>,
 ) -> Result<(Users, Operations, Vec<setup::SetUp>), GenerateError> {
     let Task { part, nodes, routes, security, names, registrar, libraries, .. } = task;
     let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
-    let (system, polling) = (scenario.cluster.system, loadgen_systems::Polling::of(&scenario));
+    let polling = loadgen_systems::Polling::of(&scenario);
     let (load, plan, photos) = draw(scenario, part).await?;
     let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
         let network = security.over(transport.clone(), Some(operator.certificate()?))?;
         Ok(Client::new(network, nodes.clone(), CONNECTIONS)?)
     });
     let registrar = registrar.transpose()?;
-    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, &load, polling).await?;
+    let target = LoadTarget::connect(server, security.over(transport, None)?, nodes, &load, polling).await?;
     let changes_keys = load.sends(OperationKind::Session);
     let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
     let state = Box::new(state.with_libraries(libraries, changes_keys));

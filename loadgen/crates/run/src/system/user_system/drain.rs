@@ -12,7 +12,7 @@ use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use loadgen_scenario::{OperationKind, client::Timeouts, workload::Answer};
 use tokio::time::{Instant, sleep};
 
-use super::{PAUSE, UserSystem, final_reads::Read};
+use super::{PAUSE, StartedUserSystem, final_reads::Read};
 
 /// How long the queue must stay empty if no message is awaited.
 const QUIET: Duration = Duration::from_secs(1);
@@ -55,7 +55,7 @@ impl Backlog {
     }
 }
 
-impl UserSystem {
+impl StartedUserSystem {
     /// Dequeues until all nodes stay empty. A broker may hold a message back before it delivers it again, so missing ones
     /// are awaited for the convergence timeout.
     pub(super) async fn drain(&self, client: &CustomClient) -> Vec<Read> {

@@ -23,7 +23,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    PAUSE, UserSystem,
+    PAUSE, StartedUserSystem,
     replicas::{Replicas, canonical, divergence},
 };
 
@@ -84,7 +84,7 @@ impl Survey {
     }
 }
 
-impl UserSystem {
+impl StartedUserSystem {
     /// Learns whether all nodes answer the probe while all is well, unless the set-up has shown that.
     pub(super) async fn probe_nodes(&self) {
         let nodes = self.client.nodes();

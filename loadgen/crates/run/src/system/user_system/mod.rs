@@ -21,7 +21,7 @@ use loadgen_client::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of,
 use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem, statuses};
 use loadgen_scenario::{
-    Custom, Load, Scenario,
+    Load, Scenario, System, UserSystem,
     client::Route,
     workload::{Answer, ModelSpec},
 };
@@ -31,8 +31,9 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
 
+pub(crate) use self::start::start;
 use super::{NodeIds, Nodes, SystemUnderTest};
-use crate::{RunError, RunOptions, observe::Observer, rules::Rules};
+use crate::{RunError, observe::Observer, rules::Rules};
 
 /// How long a step of the set-up may take before the user is told why.
 const NOTICE_DELAY: Duration = Duration::from_secs(10);
@@ -44,10 +45,10 @@ const MAX_CRASHES: u32 = 5;
 /// Is given each operation of the set-up that has ended for good, with the index of its node.
 pub(crate) type Witness<'a> = &'a mut dyn FnMut((usize, &Answered));
 
-/// A custom system whose nodes are ready.
-pub(crate) struct UserSystem {
+/// A user's system whose nodes are ready.
+pub(crate) struct StartedUserSystem {
     nodes: Nodes,
-    custom: Custom,
+    custom: UserSystem,
     pub(crate) rules: Rules,
     /// The run directory.
     folder: PathBuf,
@@ -69,7 +70,7 @@ pub(crate) struct UserSystem {
     unrecorded: Mutex<Option<DriverError>>,
 }
 
-impl UserSystem {
+impl StartedUserSystem {
     fn spec(&self) -> &'static ModelSpec {
         ModelSpec::of(self.custom.workload.model)
     }
@@ -232,13 +233,9 @@ fn last_lines(log: &Path) -> String {
     format!("{}\n(its log: {})", loadgen_cluster::log::last_lines(log, 0, 8), log.display())
 }
 
-impl SystemUnderTest for UserSystem {
-    async fn start(options: &RunOptions, run: &Path) -> Result<Self, RunError> {
-        start::start(options, run).await
-    }
-
+impl SystemUnderTest for StartedUserSystem {
     fn for_generators(&self, mut scenario: Scenario) -> Scenario {
-        scenario.cluster.custom = Some(Box::new(self.custom.clone()));
+        scenario.cluster.system = System::User(Box::new(self.custom.clone()));
         scenario
     }
 

@@ -20,7 +20,7 @@ use loadgen_cluster::{
     mask::Mask,
     operator::{Action, Operator},
 };
-use loadgen_scenario::{Custom, node::ActionCommand};
+use loadgen_scenario::{UserSystem, node::ActionCommand};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
@@ -38,7 +38,7 @@ const LEADER_POLL: Duration = Duration::from_millis(50);
 
 /// The operator of a custom system. It only knows where the nodes are, not who has started them.
 pub(super) struct CommandOperator {
-    pub(super) custom: Custom,
+    pub(super) custom: UserSystem,
     /// The placeholders of each node.
     pub(super) nodes: Vec<serde_json::Value>,
     /// The network namespace of the clients, if the nodes are isolated.

@@ -16,7 +16,7 @@ use loadgen_cluster::{
     spec::{Incarnation, Placement},
 };
 use loadgen_record::file;
-use loadgen_scenario::{Custom, client::Driving, node::Source};
+use loadgen_scenario::{UserSystem, client::Driving, node::Source};
 
 /// Larger files are not copied.
 const MAX_FILE_BYTES: u64 = 16 << 20;
@@ -33,7 +33,7 @@ const SECRETS: [&str; 4] = ["secret", "passw", "token", "cred"];
 
 /// Copies the scenario's programs into the run directory, and returns the name and version of the system.
 pub(super) async fn record(
-    custom: &Custom,
+    custom: &UserSystem,
     placements: &[Placement],
     options: &crate::RunOptions,
     run: &Path,

@@ -14,14 +14,15 @@ use loadgen_cluster::{
     log::Log,
     mask::Mask,
     operator::Operator,
+    retention::Retention,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
 use loadgen_docker::Origin;
-use loadgen_scenario::{Custom, Scenario, client::Driving, node::Source};
+use loadgen_scenario::{Scenario, UserSystem, client::Driving, node::Source};
 use parking_lot::Mutex;
 
 use super::{
-    Nodes, UserSystem, last_lines,
+    Nodes, StartedUserSystem, last_lines,
     operator::CommandOperator,
     running::{Attached, RunningNodes},
 };
@@ -34,7 +35,7 @@ use crate::{
 };
 
 struct CustomNodes {
-    custom: Custom,
+    custom: UserSystem,
     layout: Layout,
     attached: Arc<Attached>,
     /// Where the nodes were when the driver last said how to reach them.
@@ -44,7 +45,7 @@ struct CustomNodes {
 }
 
 impl CustomNodes {
-    fn new(custom: &Custom, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
+    fn new(custom: &UserSystem, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
         let node = &custom.node;
         let mut free = loadgen_systems::ports::free(count as usize * node.ports.len())?.into_iter();
         let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
@@ -108,7 +109,7 @@ impl Blueprint for CustomNodes {
 /// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `custom` gets the
 /// secrets of a Compose project.
 async fn launch_nodes(
-    custom: &mut Custom,
+    custom: &mut UserSystem,
     options: &RunOptions,
     run: &Path,
     attached: Arc<Attached>,
@@ -135,7 +136,14 @@ async fn launch_nodes(
         }),
     };
     let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
-    let launched = launch(driver_options(options, run), origin, blueprint.clone()).await;
+    let mut placing = driver_options(options, run);
+    placing.assertions = custom.collects_assertions.then(|| loadgen_cluster::sdk::root(run));
+    placing.work = Some(loadgen_cluster::work::of(run));
+    // Data cannot be masked, and the volumes of a project may have the user's own.
+    if custom.has_private_data() {
+        placing.retention = Retention::keep_if(placing.retention.keeps());
+    }
+    let launched = launch(placing, origin, blueprint.clone()).await;
     if let Some(discovery) = discovery {
         *custom = discovery.custom();
     }
@@ -154,7 +162,7 @@ async fn launch_nodes(
 
 /// An operation that shows whether a node serves. Of named requests, it is the most frequent GET; it has no name if there
 /// is none, or no fault from which a node would have to come back.
-fn probe(custom: &Custom, scenario: &Scenario) -> Op {
+fn probe(custom: &UserSystem, scenario: &Scenario) -> Op {
     let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
         if custom.client.named.is_some() || custom.commands.is_some() {
             return Op::plain("");
@@ -179,15 +187,19 @@ fn probe(custom: &Custom, scenario: &Scenario) -> Op {
 }
 
 /// Starts the nodes for a run in this directory, or finds those that are running.
-pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem, RunError> {
+pub(crate) async fn start(
+    options: &RunOptions,
+    described: &UserSystem,
+    run: &Path,
+) -> Result<StartedUserSystem, RunError> {
     let wanted = &options.scenario.cluster;
-    let mut custom = wanted.custom.clone().ok_or_else(|| DriverError::new("there is no [node]"))?;
+    let mut custom = described.clone();
     custom.check_vars().map_err(DriverError::new)?;
     let is_closed = options.scenario.load.arrival == loadgen_scenario::Arrival::Closed;
     prepare(&custom, &options.program, run).await?;
     let attached = Arc::new(Attached::default());
     let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
-    let custom = &*custom;
+    let custom = &custom;
     let probe = probe(custom, &options.scenario);
     let (seed, search) = (options.scenario.seed, options.search.as_ref());
     let options = ClientOptions {
@@ -228,7 +240,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem
     for warning in custom.client.flow_warnings(is_closed) {
         loadgen_console::aside(format_args!("warning: {warning}"));
     }
-    Ok(UserSystem {
+    Ok(StartedUserSystem {
         nodes: Nodes::of(cluster),
         rules,
         custom: custom.clone(),
@@ -245,7 +257,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<UserSystem
     })
 }
 
-async fn prepare(custom: &Custom, program: &Path, run: &Path) -> Result<(), DriverError> {
+async fn prepare(custom: &UserSystem, program: &Path, run: &Path) -> Result<(), DriverError> {
     let Some(command) = custom.preparation().map_err(DriverError::new)?.0 else { return Ok(()) };
     let _step = Step::begin("running node.prepare");
     let log = run.join("prepare.txt");

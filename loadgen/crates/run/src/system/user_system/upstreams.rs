@@ -6,10 +6,10 @@ use loadgen_scenario::{client::Driving, node::Source};
 use loadgen_workload::standard;
 use tokio::time::{Instant, sleep};
 
-use super::{PAUSE, UserSystem};
+use super::{PAUSE, StartedUserSystem};
 use crate::progress::Step;
 
-impl UserSystem {
+impl StartedUserSystem {
     /// Running out of time is no error: the load then shows what the system answers.
     pub(super) async fn wait_for_upstreams(&self) -> Result<(), DriverError> {
         let (node, settings) = (&self.custom.node, &self.custom.client);

@@ -11,7 +11,6 @@ use veil_types::NodeId;
 
 use super::probe::{self, both_ways};
 use crate::{
-    SystemProperties,
     fault::{Capability, Definition, Dice, Effect, FaultFuture, FaultKey, Healthy, Properties, Site},
     keys::format::*,
 };
@@ -65,7 +64,7 @@ impl Definition for DropConnections {
     }
 
     fn resolve(&mut self, cluster: &crate::Cluster) -> Result<(), (String, String)> {
-        self.includes_clients = SystemProperties::of(cluster.system).includes_client;
+        self.includes_clients = cluster.system.properties().includes_client;
         Ok(())
     }
 

@@ -14,7 +14,9 @@ struct Command {
 impl crate::Cluster {
     /// The faults that the scenario defines.
     pub(crate) fn own_faults(&self) -> Vec<FaultKind> {
-        let actions = || self.custom.iter().flat_map(|custom| custom.actions()).map(|command| command.action);
+        let actions = || {
+            self.user_system().into_iter().flat_map(|system| system.actions()).map(|command| command.action)
+        };
         let fault = |action| {
             let Action::Inject(name) = action else { return None };
             let has_heal = actions().any(|action| action == Action::Heal(name));
