@@ -17,8 +17,8 @@ use anyhow::Context;
 use clap::{Args, Parser};
 use futures_util::{StreamExt, stream};
 use loadgen_cli::node::{self as child, NodeCommand};
-use loadgen_cluster::{Cluster, LinkNeeds, NodeControl, NodeLimits};
-use loadgen_veil::{ProcessCluster, StartOptions};
+use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
+use loadgen_veil::{ClusterKey, StartOptions, VeilNodes};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use veil_client::Client;
@@ -87,7 +87,7 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
 
 async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
-    let cluster = ProcessCluster::start(StartOptions {
+    let cluster = VeilNodes::start_processes(StartOptions {
         links: LinkNeeds::None,
         tls: true,
         seed: 1,
@@ -111,7 +111,7 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
     let empty = memory(&client).await?;
 
     let began = Instant::now();
-    let keys = ClusterKeys::from_text(&std::fs::read_to_string(cluster.cluster_key())?)?;
+    let keys = ClusterKeys::from_text(&std::fs::read_to_string(ClusterKey::path_in(folder.path()))?)?;
     fill(&client, keys.ring(), users, images).await?;
     println!(
         "{nodes} nodes, {users} users, {images} images, {} grants: loaded in {:.1?}",
@@ -147,12 +147,7 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
 }
 
 /// Starts a node that was stopped, and waits until it has applied as much as `goal`.
-async fn start_again(
-    cluster: &ProcessCluster,
-    client: &Client,
-    id: u64,
-    goal: u64,
-) -> anyhow::Result<Duration> {
+async fn start_again(cluster: &dyn Cluster, client: &Client, id: u64, goal: u64) -> anyhow::Result<Duration> {
     let members = cluster.members();
     let address = members.iter().find(|member| member.id == id).context("no such node")?.client.clone();
     let began = Instant::now();
@@ -172,7 +167,7 @@ fn snapshot_bytes(folder: &Path) -> u64 {
 }
 
 /// A follower is away for longer than the log goes back: it gets a snapshot while others write.
-async fn come_back(cluster: &ProcessCluster, client: &Client, rate: u32) -> anyhow::Result<()> {
+async fn come_back(cluster: &dyn Cluster, client: &Client, rate: u32) -> anyhow::Result<()> {
     let leader = client.leadership().borrow().leader.clone().context("nobody leads")?.id;
     let members = cluster.members().to_vec();
     let follower = members.iter().find(|member| member.id != leader).context("no follower")?.id;

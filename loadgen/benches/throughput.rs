@@ -17,7 +17,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use loadgen_cli::node::{self as child, NodeCommand};
 use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
 use loadgen_photos::Photos;
-use loadgen_veil::{ProcessCluster, StartOptions};
+use loadgen_veil::{StartOptions, VeilNodes};
 use serde::Serialize;
 use veil_client::{Client, Credential, NewSession};
 use veil_crypto::identity::KeyPair;
@@ -269,7 +269,7 @@ where
     F: Future<Output = anyhow::Result<()>> + Send,
 {
     let folder = tempfile::tempdir()?;
-    let cluster = ProcessCluster::start(StartOptions {
+    let cluster = VeilNodes::start_processes(StartOptions {
         links: LinkNeeds::None,
         tls: !plain,
         seed: 1,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::{Cluster as _, LinkNeeds, NodeLimits};
-use loadgen_veil::{ProcessCluster, StartOptions};
+use loadgen_veil::{StartOptions, VeilNodes};
 use veil_node::{RaftConfig, SealingConfig};
 
 const FILE: &str = "again.toml";
@@ -64,7 +64,7 @@ fn a_scenario_is_run_three_times_against_one_cluster_and_then_twice_at_once() {
         keep_data: false,
     };
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let cluster = runtime.block_on(ProcessCluster::start(options)).unwrap();
+    let cluster = runtime.block_on(VeilNodes::start_processes(options)).unwrap();
     let nodes: Vec<&str> = cluster.members().iter().map(|member| member.client.as_str()).collect();
     let nodes = nodes.join(",");
     std::fs::write(folder.path().join(FILE), SCENARIO).unwrap();

@@ -357,11 +357,6 @@ impl CustomClient {
         Some(FlowRun::begin(self.http()?, flow, turn, node, op))
     }
 
-    /// Logs in the run itself, if users do.
-    pub async fn log_in_once(&self, node: usize) -> Option<Answered> {
-        self.log_in_as(Turn::default(), node).await
-    }
-
     /// Logs in one user, if users do.
     pub async fn log_in_as(&self, turn: Turn, node: usize) -> Option<Answered> {
         let http = self.http().filter(|http| http.has_logins())?;

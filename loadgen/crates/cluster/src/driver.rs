@@ -321,11 +321,6 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
-    /// The same in words.
-    fn panic(&self) -> Option<String> {
-        self.crash().map(|crash| crash.message)
-    }
-
     /// A description of the cluster for the run directory.
     fn describe(&self) -> Description;
 

@@ -31,7 +31,6 @@ impl DriverError {
 /// An exit of a member that nobody asked for.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-#[non_exhaustive]
 pub struct Crash {
     /// The member, if the driver knows which one it was.
     pub member: Option<NodeId>,

@@ -4,7 +4,6 @@
 
 pub mod access;
 pub mod compose;
-mod delegate;
 pub mod disk;
 mod driver;
 pub mod error;

@@ -134,7 +134,7 @@ pub const FIRST_DATABASE: u64 = 2001;
 /// The number of the first Compose container that is not a node.
 const FIRST_SERVICE: u64 = 3001;
 
-/// What a number stands for in recordings, and in the released traits of drivers.
+/// What a number stands for in recordings, and in the traits of drivers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberKind {
     /// A node of the system.

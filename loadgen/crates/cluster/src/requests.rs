@@ -124,7 +124,7 @@ impl Traffic {
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         let cookies = self.timings.iter().find(|one| one.rejected_with_cookies > 0).map(|one| {
             format!(
-                "{} failed with cookies from earlier responses; client.cookies = false sends none, as up to 0.1.3",
+                "{} failed with cookies from earlier responses; client.cookies = false sends none",
                 one.operation
             )
         });

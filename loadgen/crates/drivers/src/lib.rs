@@ -13,4 +13,4 @@ pub mod routes;
 mod servers;
 
 pub use process::Processes;
-pub use servers::{ServerOptions, ServerProcesses, Servers};
+pub use servers::Servers;

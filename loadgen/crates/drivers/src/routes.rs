@@ -22,8 +22,8 @@ use tokio::{
     time::{Instant, timeout},
 };
 use veil_env::network::{Network, Tcp};
+use veil_types::NodeId;
 use veil_types::settings::Route;
-use veil_types::{Member, NodeId};
 
 use crate::fabric::Fabric;
 
@@ -47,22 +47,8 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Starts the proxies for all links between these nodes, and from outside to each node. They listen on `at`, an
-    /// address of this machine that the nodes can reach. `seed` decides jitter, loss and resets.
-    ///
-    /// # Errors
-    /// When no port is free.
-    pub async fn around(members: &[Member], at: IpAddr, seed: u64) -> Result<Self, DriverError> {
-        let mut routes = Self::between(members.iter().map(|member| member.id), at, seed);
-        for Member { id, client, cluster } in members {
-            for address in [client, cluster] {
-                routes.add_port(*id, parse(address)?, address == cluster, |_| address.clone()).await?;
-            }
-        }
-        Ok(routes)
-    }
-
-    /// Like [`around`](Self::around), for all ports of these nodes. Sets their routes.
+    /// Starts the proxies for all links between these nodes, and from outside to each node, and sets their routes. They
+    /// listen on `at`, an address of this machine that the nodes can reach. `seed` decides jitter, loss and resets.
     ///
     /// # Errors
     /// When no port is free.

@@ -1,20 +1,13 @@
 //! The servers of etcd, MariaDB and Galera.
 
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    process::Stdio,
-    sync::Arc,
-    time::Duration,
-};
+use std::{net::SocketAddr, path::Path, process::Stdio, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    DriverError, FirstRun, LinkNeeds, NodeStates, Server,
+    DriverError, FirstRun, NodeStates, Server,
     access::NodeAccess,
     link::Shape,
-    retention::Retention,
-    spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
+    spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -24,54 +17,12 @@ use tokio::{
 use veil_env::network::Network;
 use veil_types::Member;
 
-use crate::{
-    process::Processes,
-    routes::{PROBE_TIMEOUT, parse},
-};
+use crate::routes::{PROBE_TIMEOUT, parse};
 
 /// Maximum length of a recorded version, characters.
 const MAX_VERSION: usize = 200;
 /// How long a server may take to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The settings for starting servers.
-pub struct ServerOptions {
-    /// The folder in which their folders are created.
-    pub folder: PathBuf,
-    /// The executable that supervises each of them; it must understand `server --config FILE` as this one does.
-    pub program: PathBuf,
-    /// The servers to start.
-    pub servers: Vec<Server>,
-    /// How they are asked for their state.
-    pub states: Arc<dyn NodeStates>,
-    /// What faults will do to links.
-    pub links: LinkNeeds,
-    /// Decides jitter, loss and resets of the link proxy.
-    pub seed: u64,
-    /// What makes a server answer when another one has connected; empty if it speaks first.
-    pub greeting: &'static str,
-    /// Keep their data folders.
-    pub keep_data: bool,
-}
-
-/// Servers as processes. Dropping it kills them and, unless asked to keep it, removes their data.
-#[derive(Debug)]
-pub struct ServerProcesses(Processes);
-
-loadgen_cluster::delegate_cluster!(ServerProcesses, 0);
-
-impl ServerProcesses {
-    /// Starts all servers, and waits until they listen.
-    ///
-    /// # Errors
-    /// If one does not start. All that were started are then killed.
-    pub async fn start(options: ServerOptions) -> Result<Self, DriverError> {
-        let ServerOptions { folder, program, servers, states, links, seed, greeting, keep_data } = options;
-        let servers = Servers::new(servers, states, greeting).await?;
-        let options = DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data));
-        Processes::start(options, Arc::new(servers)).await.map(Self)
-    }
-}
 
 /// The servers of one system.
 pub struct Servers {
@@ -83,7 +34,8 @@ pub struct Servers {
 }
 
 impl Servers {
-    /// Asks the first server for its version. For the arguments, see [`ServerOptions`].
+    /// Asks the first server for its version. `greeting` makes a server answer when another one has connected, and is
+    /// empty if it speaks first.
     ///
     /// # Errors
     /// If an address is malformed.
@@ -186,10 +138,11 @@ async fn version(program: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use loadgen_cluster::NodeState;
+    use loadgen_cluster::{LinkNeeds, NodeState, retention::Retention, spec::DriverOptions};
     use veil_types::NodeId;
 
     use super::*;
+    use crate::Processes;
 
     struct Silent;
 
@@ -206,18 +159,17 @@ mod tests {
         let first_run = Some(FirstRun { arguments: Vec::new(), input: String::new() });
         let arguments = Vec::new();
         let starter = Vec::new();
-        let options = ServerOptions {
-            folder: folder.path().to_owned(),
-            // As a supervisor does when its command fails.
-            program: "false".into(),
-            servers: vec![Server { member, program: "false".into(), arguments, starter, first_run }],
-            states: Arc::new(Silent),
-            links: LinkNeeds::None,
-            seed: 1,
-            greeting: "",
-            keep_data: false,
-        };
-        let error = ServerProcesses::start(options).await.unwrap_err().to_string();
+        let server = Server { member, program: "false".into(), arguments, starter, first_run };
+        let servers = Servers::new(vec![server], Arc::new(Silent), "").await.unwrap();
+        // The supervisor fails, as it does when its command fails.
+        let options = DriverOptions::new(
+            folder.path().to_owned(),
+            "false".into(),
+            LinkNeeds::None,
+            1,
+            Retention::Remove,
+        );
+        let error = Processes::start(options, Arc::new(servers)).await.unwrap_err().to_string();
         assert!(error.contains("does not start"), "{error}");
         assert!(folder.path().join("n1").exists() && !folder.path().join("n1").join("data").exists());
     }

@@ -98,7 +98,7 @@ impl DryRun {
         let seen = self.system.rules.finish(self.start).await;
         drop(self.system);
         self.cluster.end().await;
-        self.cluster.panic().map_or(Ok(()), |crash| Err(DriverError::new(crash)))?;
+        self.cluster.crash().map_or(Ok(()), |crash| Err(DriverError::new(crash)))?;
         Ok(seen.complete(&self.folder, &[], self.started).0.all)
     }
 }

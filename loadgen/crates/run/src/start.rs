@@ -3,15 +3,16 @@
 use std::{os::unix::fs::PermissionsExt as _, path::Path, sync::Arc};
 
 use loadgen_cluster::{
-    Cluster, Driver, DriverError, Host, NodePrograms,
+    Cluster, Driver, DriverError, NodePrograms,
     access::NodeAccess,
     spec::{Blueprint, DriverOptions},
 };
 use loadgen_docker::{ContainerCluster, Origin};
 use loadgen_drivers::{Processes, Servers};
+use loadgen_peer::Libraries;
 use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
 use loadgen_systems::{Store, SystemError};
-use loadgen_veil::{PeerProcesses, SimulatedCluster, StartOptions, VeilNodes};
+use loadgen_veil::{SimulatedCluster, StartOptions, VeilNodes};
 use veil_env::network::{Tcp, loopback::Loopback};
 
 use crate::{RunError, RunOptions, progress::Step};
@@ -44,17 +45,13 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         faulty_services,
         skips_unfit_members: options.chooser().is_some(),
         wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
-        hosts: hosts_in_use(cluster.driver, &cluster.hosts),
+        hosts: if cluster.driver == Driver::Hosts { cluster.hosts.clone() } else { Vec::new() },
         limits: cluster.limits,
         ..DriverOptions::new(run.join("nodes"), program.clone(), links, scenario.seed, retention.clone())
     }
 }
 
-fn hosts_in_use(driver: Driver, hosts: &[Host]) -> Vec<Host> {
-    if driver == Driver::Hosts { hosts.to_vec() } else { Vec::new() }
-}
-
-/// Starts a cluster and waits until its nodes listen. They run `programs`, if the driver can use them.
+/// Starts Veil's nodes, and waits until they listen.
 pub(crate) async fn start_nodes(
     driver: Driver,
     placing: DriverOptions,
@@ -137,7 +134,7 @@ pub(crate) async fn start_peers(
     folder: &Path,
     nodes: &[String],
     access: &NodeAccess,
-) -> Result<PeerProcesses, RunError> {
+) -> Result<(Processes, Libraries), RunError> {
     let RunOptions { scenario, program, retention, .. } = options;
     let _step = Step::begin("starting peers");
     let links = scenario.link_needs(|target| *target == Target::Peer);

@@ -58,12 +58,7 @@ pub struct StoreClient {
 
 impl StoreClient {
     /// Begins to keep track of the leader among this number of nodes. Must be called on a tokio runtime.
-    pub fn new(store: Arc<dyn Store>, nodes: usize) -> Self {
-        Self::with_polling(store, nodes, Polling::Fast)
-    }
-
-    /// The same, with a choice of how often the nodes are asked.
-    pub fn with_polling(store: Arc<dyn Store>, nodes: usize, polling: Polling) -> Self {
+    pub fn new(store: Arc<dyn Store>, nodes: usize, polling: Polling) -> Self {
         let (sender, leader) = watch::channel((0, None));
         let (nodes, mut following) = (nodes as u64, JoinSet::new());
         for node in 1..=nodes {
@@ -213,7 +208,7 @@ mod tests {
         call: Call,
     ) -> (Outcome, Vec<NodeId>) {
         let store = Arc::new(Scripted { answers, leader, ..Scripted::default() });
-        let client = StoreClient::new(store.clone(), 3);
+        let client = StoreClient::new(store.clone(), 3, Polling::Fast);
         if leader.is_some() {
             client.led().await;
         }
@@ -248,7 +243,7 @@ mod tests {
     async fn without_faults_a_slow_system_gets_few_polls_and_each_request_once() {
         for (polling, polls, asked) in [(Polling::Fast, 3 * 46, vec![2, 3]), (Polling::Slow, 3, vec![2])] {
             let store = Arc::new(Scripted { leader: Some(2), ..Scripted::default() });
-            let client = StoreClient::with_polling(store.clone(), 3, polling);
+            let client = StoreClient::new(store.clone(), 3, polling);
             client.led().await;
             client.perform(4, &register(), Instant::now() + Duration::from_millis(910)).await;
             assert_eq!((*store.polls.lock(), store.asked.lock().clone()), (polls, asked));
@@ -259,7 +254,7 @@ mod tests {
     async fn without_faults_a_request_is_repeated_after_an_election() {
         let answers = [None, None, Some(Ok(()))];
         let store = Arc::new(Scripted { answers, leader: Some(2), ..Scripted::default() });
-        let client = StoreClient::with_polling(store.clone(), 3, Polling::Slow);
+        let client = StoreClient::new(store.clone(), 3, Polling::Slow);
         client.led().await;
         *store.term.lock() += 1;
         let outcome = client.perform(4, &register(), Instant::now() + Duration::from_secs(2)).await;
@@ -269,7 +264,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn operations_that_wait_through_an_outage_do_not_all_ask_at_once() {
         let store = Arc::new(Scripted::default());
-        let (client, call) = (StoreClient::new(store.clone(), 3), register());
+        let (client, call) = (StoreClient::new(store.clone(), 3, Polling::Fast), register());
         let perform = |op| client.perform(op, &call, Instant::now() + ATTEMPT / if op < 2 { 1 } else { 2 });
         let outcomes = futures_util::future::join_all((0..100).map(perform)).await;
         assert_eq!(store.asked.lock().len(), 2);

@@ -46,9 +46,14 @@ impl ClusterKey {
         self.folder.join(FILE)
     }
 
+    /// Where that file is, given the folder of the nodes.
+    pub fn path_in(nodes: &Path) -> PathBuf {
+        nodes.join(FOLDER).join(FILE)
+    }
+
     /// The path of the file, relative to the folder of a node.
     pub fn from_node() -> PathBuf {
-        Path::new("..").join(FOLDER).join(FILE)
+        Self::path_in(Path::new(".."))
     }
 }
 

@@ -12,9 +12,10 @@ mod simulated;
 
 pub use self::{
     credentials::Credentials,
+    key::ClusterKey,
     membership::rejoin,
-    nodes::{ProcessCluster, VeilNodes, says_hello},
-    peers::{PeerOptions, PeerProcesses, start_peers},
+    nodes::VeilNodes,
+    peers::start_peers,
     settings::StartOptions,
     simulated::{SimulatedCluster, first_panic, in_simulation},
 };

@@ -1,11 +1,6 @@
 //! Veil's own nodes.
 
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
@@ -57,6 +52,15 @@ impl VeilNodes {
             None => None,
         };
         Ok(Self { options: options.clone(), programs, credentials, database })
+    }
+
+    /// Starts the nodes as processes of the run's executable, and waits until they listen.
+    ///
+    /// # Errors
+    /// If a node does not start. All nodes that were started are then killed.
+    pub async fn start_processes(options: StartOptions) -> Result<Processes, DriverError> {
+        let nodes = Self::new(&options, NodePrograms::default()).await?;
+        Processes::start(driver_options(&options), Arc::new(nodes)).await
     }
 }
 
@@ -162,56 +166,9 @@ impl Blueprint for VeilNodes {
     }
 }
 
-/// Veil's nodes as processes. Dropping it kills every node and, unless asked to keep it, removes their data.
-#[derive(Debug)]
-pub struct ProcessCluster {
-    processes: Processes,
-    cluster_key: PathBuf,
-}
-
-loadgen_cluster::delegate_cluster!(ProcessCluster, processes);
-
-impl ProcessCluster {
-    /// Writes the configurations, starts all nodes and waits until they listen.
-    ///
-    /// # Errors
-    /// If a node does not start. All nodes that were started are then killed.
-    pub async fn start(options: StartOptions) -> Result<Self, DriverError> {
-        Self::start_with(options, NodePrograms::default()).await
-    }
-
-    /// Like [`start`](Self::start), with other executables for the nodes.
-    ///
-    /// # Errors
-    /// Those of [`start`](Self::start).
-    pub async fn start_with(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
-        let nodes = VeilNodes::new(&options, programs).await?;
-        let cluster_key = nodes.credentials.cluster_key();
-        Ok(Self {
-            processes: Processes::start(driver_options(&options), Arc::new(nodes)).await?,
-            cluster_key,
-        })
-    }
-
-    /// The path of the cluster's keys. It exists as long as the cluster.
-    pub fn cluster_key(&self) -> PathBuf {
-        self.cluster_key.clone()
-    }
-
-    /// Whether a node was killed and not started again.
-    pub fn is_down(&self, node: NodeId) -> bool {
-        self.processes.is_down(node)
-    }
-
-    /// The number of a node's process.
-    pub fn pid(&self, node: NodeId) -> Option<u32> {
-        self.processes.pid(node)
-    }
-}
-
 /// How long the node at this cluster address takes to say hello over `network`, along a link of this shape; `None` if
 /// it does not.
-pub async fn says_hello(network: &dyn Network, address: &str, link: &Shape) -> Option<Duration> {
+pub(crate) async fn says_hello(network: &dyn Network, address: &str, link: &Shape) -> Option<Duration> {
     let began = Instant::now();
     let limit = PROBE_TIMEOUT + link.opening_delay();
     let opened = Connection::<ClusterRequest, ClusterAnswer>::open(network, address, Link::Cluster, limit);

@@ -3,10 +3,9 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use loadgen_cluster::{
-    DriverError, LinkNeeds, MemberKind,
+    DriverError, MemberKind,
     access::NodeAccess,
     error::at_path,
-    retention::Retention,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
 };
 use loadgen_drivers::Processes;
@@ -21,52 +20,8 @@ use crate::node_log;
 const PROCESSES: u64 = 3;
 const CONFIG: &str = "peer.json";
 
-/// The settings of peer processes.
-#[derive(Debug)]
-pub struct PeerOptions<'a> {
-    /// The folder in which their folders are created.
-    pub folder: PathBuf,
-    /// The executable; it must understand `peer --config FILE` as this one does.
-    pub program: PathBuf,
-    /// The addresses at which the nodes serve clients.
-    pub nodes: Vec<String>,
-    /// How the nodes are reached.
-    pub access: &'a NodeAccess,
-    /// What faults will do to the links of peers.
-    pub links: LinkNeeds,
-    /// Decides jitter, loss and resets of the link proxy.
-    pub seed: u64,
-    /// Keep the users' libraries.
-    pub keep_data: bool,
-}
-
-/// Peer processes. Dropping this kills them and, unless asked to keep them, removes their users' libraries.
-#[derive(Debug)]
-pub struct PeerProcesses {
-    processes: Processes,
-    libraries: Libraries,
-}
-
-loadgen_cluster::delegate_cluster!(PeerProcesses, processes);
-
-impl PeerProcesses {
-    /// Starts the processes and waits until they listen.
-    ///
-    /// # Errors
-    /// If a process does not start. All processes that were started are then killed.
-    pub async fn start(options: PeerOptions<'_>) -> Result<Self, DriverError> {
-        let PeerOptions { folder, program, nodes, access, links, seed, keep_data } = options;
-        let options = DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data));
-        start_peers(options, nodes, access).await
-    }
-
-    /// Where their users keep their images.
-    pub fn libraries(&self) -> &Libraries {
-        &self.libraries
-    }
-}
-
-/// Starts the peer processes of the nodes with these addresses, and waits until they listen.
+/// Starts the peer processes of the nodes with these addresses, and waits until they listen. Also returns where
+/// their users keep their images.
 ///
 /// # Errors
 /// If a process does not start. All processes that were started are then killed.
@@ -74,13 +29,13 @@ pub async fn start_peers(
     options: DriverOptions,
     nodes: Vec<String>,
     access: &NodeAccess,
-) -> Result<PeerProcesses, DriverError> {
+) -> Result<(Processes, Libraries), DriverError> {
     let peers = Peers { program: options.program.clone(), nodes, access: access.clone() };
     let processes = Processes::start(options, Arc::new(peers)).await?;
     // Load generators may run in another folder.
     let folders = processes.data_folders().map(|data| data.canonicalize().map_err(at_path(data)));
     let libraries = Libraries { folders: folders.collect::<Result<_, _>>()? };
-    Ok(PeerProcesses { processes, libraries })
+    Ok((processes, libraries))
 }
 
 struct Peers {

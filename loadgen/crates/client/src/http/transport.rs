@@ -37,7 +37,7 @@ pub(super) struct Jars {
     pub(super) initial: Jar,
     /// `None` if cookies only last for the redirects of one request.
     pub(super) by_user: Option<Mutex<HashMap<u32, Jar>>>,
-    /// Whether nothing in the scenario asks for them. It may be from a release that had none.
+    /// Whether nothing in the scenario asks for them, so that its author may not expect any.
     pub(super) are_implicit: bool,
     /// The hosts of the nodes. They are one service, so they share cookies.
     pub(super) nodes: Vec<String>,

@@ -109,9 +109,9 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
         machine::flush(folder).await;
     }
 
-    let peers = match scenario.load.has_peers() {
-        true => Some(Arc::new(start_peers(options, folder, &addresses, &access).await?)),
-        false => None,
+    let (peers, libraries) = match scenario.load.has_peers() {
+        true => Some(start_peers(options, folder, &addresses, &access).await?).unzip(),
+        false => (None, None),
     };
 
     // Others may also use an existing cluster at any time, so each run uses new names there.
@@ -137,7 +137,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
         security: access.security.clone(),
         names,
         registrar: access.registrar.clone(),
-        libraries: peers.as_ref().map(|peers| peers.libraries().clone()),
+        libraries: libraries.clone(),
         latencies: options.latencies,
     };
     let (pool, parts) = match launcher(options, &*system) {
@@ -170,7 +170,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
             disks.begin_load(member, cluster.pids(member).await).await?;
         }
     }
-    let peers = peers.map(|peers| peers as Arc<dyn Cluster>);
+    let peers = peers.map(|peers| Arc::new(peers) as Arc<dyn Cluster>);
     Ok(Deployment { peers, system, pool, parts })
 }
 

@@ -7,7 +7,7 @@ use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, StageSample};
 use loadgen_scenario::{Distance, Scenario, Stage, VeilSettings};
 use loadgen_veil::{StartOptions, settings};
-use loadgen_workload::generator::{CONNECTIONS, wait_for_leader_within};
+use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
 use veil_config::{RaftConfig, SealingConfig};
@@ -108,7 +108,7 @@ impl SystemUnderTest for Veil {
 
     fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
         Box::pin(async move {
-            wait_for_leader_within(&self.client, self.timeout).await?;
+            wait_for_leader(&self.client, self.timeout).await?;
             for worker in self.nodes.cluster.iter().flat_map(|cluster| &cluster.members()[self.founders..]) {
                 self.client
                     .operator()

@@ -105,7 +105,6 @@ table! {
 
 /// How operations reach the nodes.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Client {
     /// What carries them out.
     pub driving: Driving,

@@ -91,7 +91,6 @@ table! {
 
 /// The template of an HTTP request.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Request {
     /// Its method.
     pub method: String,
@@ -135,7 +134,6 @@ pub struct Expectation {
 
 /// A rule for responses.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Response {
     /// The status codes that it fits; all of 2xx if there are none.
     pub status: Vec<u32>,
@@ -151,7 +149,6 @@ pub struct Response {
 
 /// The settings of all HTTP requests. Paths are relative to the folder of the scenario.
 #[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
 pub struct HttpSettings {
     /// The headers of every request that has none of the same name.
     pub headers: Vec<(String, Template)>,

@@ -218,7 +218,7 @@ pub fn time(length: Duration) -> String {
     quoted(&humantime::format_duration(length).to_string())
 }
 
-/// Names are static in the released API. Each is allocated once.
+/// A static copy of a name, so that the types that have one are `Copy`. Each name is allocated once.
 pub(crate) fn intern(name: &str) -> &'static str {
     static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);

@@ -39,7 +39,7 @@ impl<T: Definition + Any + Clone + PartialEq> Value for T {
 #[derive(Debug)]
 pub struct FaultKind(Box<dyn Value>, Ends, CrashPoint);
 
-/// Adds the keys `with` and `before`. Several faults share these, and their released types have no room for them.
+/// Adds the keys `with` and `before`, which several faults share.
 impl FaultKind {
     /// See [`Definition::properties`].
     pub fn properties(&self) -> Properties {

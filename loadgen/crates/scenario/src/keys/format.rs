@@ -36,7 +36,7 @@ impl<T: 'static> Format<T> {
         Self { missing: Missing::Default, ..self.by_default(&default.to_toml().unwrap_or_default()) }
     }
 
-    /// The same, but the default is not written, so that earlier releases can read the file.
+    /// The same, but the default is not written.
     pub(crate) fn or_omitted(mut self, default: impl ToToml) -> Self {
         self.key.omits_default = true;
         self.or(default)

@@ -148,7 +148,6 @@ fn templates(expected: &'static str) -> Format<Vec<(String, Template)>> {
 
 /// What the nodes of the user's system are.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Node {
     /// Where their programs come from.
     pub source: Source,

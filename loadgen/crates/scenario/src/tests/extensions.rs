@@ -1,4 +1,4 @@
-//! Faults and targets that the released types cannot express.
+//! Faults at services, at links between some members, and at crash points.
 
 use std::collections::BTreeSet;
 

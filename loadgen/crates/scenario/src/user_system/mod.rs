@@ -29,7 +29,6 @@ const NEEDS_WORKLOAD: &str = "[workload] with a name, because the client perform
 
 /// The description of a system under test. Running it starts the programs that it names.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct UserSystem {
     /// The folder to which its paths are relative; by default, that of the scenario file.
     pub folder: PathBuf,

@@ -44,19 +44,11 @@ pub enum SetUpError {
     },
 }
 
-/// Waits until the cluster has a leader. Fails early if no node answers.
+/// Waits until the cluster has a leader, at most for `limit`. Fails early if no node answers.
 ///
 /// # Errors
 /// If no node answers in time, or none of them leads.
-pub async fn wait_for_leader(client: &Client) -> Result<(), SetUpError> {
-    wait_for_leader_within(client, Load::MIN_SETTLE_TIMEOUT).await
-}
-
-/// [`wait_for_leader`] with another time limit for nodes that answer.
-///
-/// # Errors
-/// If no node answers in time, or none of them leads.
-pub async fn wait_for_leader_within(client: &Client, limit: Duration) -> Result<(), SetUpError> {
+pub async fn wait_for_leader(client: &Client, limit: Duration) -> Result<(), SetUpError> {
     let mut leadership = client.leadership();
     let mut reached = client.reached();
     let nodes = client.nodes().join(", ");

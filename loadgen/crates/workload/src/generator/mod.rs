@@ -40,7 +40,7 @@ use veil_wire::tls::TlsError;
 
 pub use fire::fire;
 pub use launch::{InProcess, Processes};
-pub use leader::{SetUpError, wait_for_leader, wait_for_leader_within};
+pub use leader::{SetUpError, wait_for_leader};
 pub use message::{AnyReport, Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
 
 use loadgen_photos::PhotoError;

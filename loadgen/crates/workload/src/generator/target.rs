@@ -11,7 +11,7 @@ use veil_env::network::Network;
 
 use super::{
     CONNECTIONS, GenerateError,
-    leader::{SetUpError, wait_for_leader_within},
+    leader::{SetUpError, wait_for_leader},
 };
 use crate::{Done, Operation, WorkloadState, is_about_nothing};
 
@@ -38,11 +38,11 @@ impl LoadTarget {
             if load.multicast {
                 client.multicast();
             }
-            wait_for_leader_within(&client, load.settle_timeout()).await?;
+            wait_for_leader(&client, load.settle_timeout()).await?;
             return Ok(Self::Veil(client));
         };
         let store = loadgen_systems::connect(server, load.request_ids, network, &nodes)?;
-        let client = StoreClient::with_polling(store, nodes.len(), polling);
+        let client = StoreClient::new(store, nodes.len(), polling);
         match timeout(load.settle_timeout(), client.led()).await {
             Ok(()) => Ok(Self::Other(Arc::new(client))),
             Err(_) => Err(SetUpError::NobodyLeads { waited: load.settle_timeout() }.into()),

@@ -9,7 +9,7 @@ use loadgen_scenario::{
     Fault, Target, When,
     fault::{Kill, Restart},
 };
-use loadgen_veil::{ProcessCluster, StartOptions};
+use loadgen_veil::{StartOptions, VeilNodes};
 use tokio::{sync::watch, time::Instant};
 use veil_config::{NodeConfig, RaftConfig, SealingConfig};
 use veil_types::{Member, NodeId};
@@ -21,7 +21,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 /// A cluster of processes that do nothing, and the channels that faults use.
 struct StandIns {
-    cluster: Arc<ProcessCluster>,
+    cluster: Arc<loadgen_drivers::Processes>,
     leadership: watch::Sender<Leadership>,
     load: watch::Sender<Progress>,
     folder: tempfile::TempDir,
@@ -52,7 +52,7 @@ impl StandIns {
             store: None,
             keep_data: false,
         };
-        let cluster = Arc::new(ProcessCluster::start(options).await.expect("the stand-ins start"));
+        let cluster = Arc::new(VeilNodes::start_processes(options).await.expect("the stand-ins start"));
         Self {
             cluster,
             leadership: watch::Sender::default(),

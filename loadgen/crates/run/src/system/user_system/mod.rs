@@ -174,7 +174,9 @@ impl StartedUserSystem {
                 }
                 // A driver describes a crash once it has collected the logs.
                 cluster.end().await;
-                Err(cluster.panic().unwrap_or_else(|| format!("n{} exited during the set-up", node + 1)))
+                Err(cluster
+                    .crash()
+                    .map_or_else(|| format!("n{} exited during the set-up", node + 1), |crash| crash.message))
             } else if crashes >= MAX_CRASHES {
                 Err(why())
             } else if began.elapsed() >= timeouts.setup {

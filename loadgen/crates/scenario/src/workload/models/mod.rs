@@ -27,7 +27,6 @@ macro_rules! models {
     ($($(#[$about:meta])* $model:ident $module:ident,)*) => {
         /// The operations of a workload, and the rules for their answers.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Model {
             $($(#[$about])* $model,)*
         }

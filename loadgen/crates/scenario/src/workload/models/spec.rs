@@ -206,7 +206,6 @@ pub(super) fn is_empty(list: &Value) -> bool {
 
 /// A workload with its settings. Each model uses some of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Workload {
     /// The operations and their rules.
     pub model: Model,
