@@ -12,7 +12,7 @@ use loadgen_cluster::pool::{Handle, Launched, Launcher};
 use loadgen_record::{Counted, interval::Interval};
 use loadgen_scenario::{OperationId, OutcomeKind};
 use loadgen_workload::generator::{
-    AnyReport, Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task, clock,
+    Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task, clock,
     feedback::{Control, Observed},
 };
 use parking_lot::Mutex;
@@ -272,9 +272,10 @@ impl Pool {
                     false
                 }
                 Some(control) = controls.recv() => {
+                    let order = Order::Control(control);
                     for writer in &mut orders {
                         // If this fails, the generator has ended, and its listener reports that.
-                        let _ = writer.say(&control).await;
+                        let _ = writer.say(&order).await;
                     }
                     false
                 }
@@ -361,20 +362,12 @@ impl Listener {
     ) -> Result<Report, GeneratorError> {
         loop {
             let generator = || self.name.clone();
-            let next = async {
-                while let Some(message) = self.reports.next().await? {
-                    match message {
-                        AnyReport::Report(report) => return Ok(Some(report)),
-                        AnyReport::Observed(observed) => {
-                            _ = tally.observed.lock().insert(self.index, observed);
-                        }
-                    }
-                }
-                Ok(None)
-            };
-            match tokio::time::timeout(HEARTBEAT_TIMEOUT, next).await {
+            match tokio::time::timeout(HEARTBEAT_TIMEOUT, self.reports.next()).await {
                 Ok(Ok(Some(Report::Counts(counts)))) => tally.set(self.index, counts),
                 Ok(Ok(Some(Report::Interval(interval)))) => tally.add(&interval),
+                Ok(Ok(Some(Report::Observed(observed)))) => {
+                    drop(tally.observed.lock().insert(self.index, observed))
+                }
                 Ok(Ok(Some(Report::Failed { reason }))) => {
                     return Err(GeneratorError::Failed { generator: generator(), reason });
                 }

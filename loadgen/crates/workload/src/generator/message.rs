@@ -31,6 +31,8 @@ pub enum Order {
         /// The start, on the machine's clock, in nanoseconds.
         at_ns: u64,
     },
+    /// Change the load in progress.
+    Control(Control),
     /// Begin no further operation.
     Stop,
     /// Tell the time, to compare clocks.
@@ -85,6 +87,8 @@ pub enum Report {
     Counts(Counts),
     /// The operations that have ended since the last such report. Not sent if there are none.
     Interval(Interval),
+    /// The answers of the period that the run watches.
+    Observed(Observed),
     /// All operations have ended, and their records are on disk. Contains how much was recorded.
     Done(Counted),
     /// The generator cannot continue.
@@ -92,34 +96,6 @@ pub enum Report {
         /// The error message.
         reason: String,
     },
-}
-
-/// Any message to a load generator. [`Order`] is released, and cannot grow.
-#[derive(Debug, Deserialize)]
-#[serde(untagged)]
-pub(super) enum AnyOrder {
-    Order(Box<Order>),
-    Control(Control),
-}
-
-/// Any message from a load generator. [`Report`] is released, and cannot grow.
-#[derive(Debug)]
-pub enum AnyReport {
-    /// One that every run gets.
-    Report(Report),
-    /// One for a run that watches.
-    Observed(Observed),
-}
-
-impl<'de> Deserialize<'de> for AnyReport {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // `untagged` cannot read the numeric keys of histograms.
-        let message = serde_json::Value::deserialize(deserializer)?;
-        let observed = Observed::deserialize(&message).map(Self::Observed);
-        observed
-            .or_else(|_| Report::deserialize(&message).map(Self::Report))
-            .map_err(serde::de::Error::custom)
-    }
 }
 
 /// The numbers of operations of the load.
@@ -228,9 +204,13 @@ mod tests {
             latencies: true,
         };
         assert!(!format!("{task:?}").contains("secret"));
-        for order in
-            [Order::Prepare(task), Order::Clock { sent_ns: 4 }, Order::Start { at_ns: 5 }, Order::Stop]
-        {
+        for order in [
+            Order::Prepare(task),
+            Order::Clock { sent_ns: 4 },
+            Order::Control(Control::Healed),
+            Order::Start { at_ns: 5 },
+            Order::Stop,
+        ] {
             writer.say(&order).await.unwrap();
             assert_eq!(reader.next::<Order>().await.unwrap(), Some(order));
         }

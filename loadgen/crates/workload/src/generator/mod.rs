@@ -41,14 +41,14 @@ use veil_wire::tls::TlsError;
 pub use fire::fire;
 pub use launch::{InProcess, Processes};
 pub use leader::{SetUpError, wait_for_leader};
-pub use message::{AnyReport, Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
+pub use message::{Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
 
 use loadgen_photos::PhotoError;
 use loadgen_record::{Counted, RecordError};
 use loadgen_scenario::ScenarioError;
 use loadgen_systems::SystemError;
 
-use self::{clock::ClockMismatch, feedback::Feedback, message::AnyOrder, recorder::Counters};
+use self::{clock::ClockMismatch, feedback::Feedback, recorder::Counters};
 
 /// The interval between reports of the counts.
 pub const REPORT_PERIOD: Duration = Duration::from_millis(200);
@@ -168,17 +168,15 @@ async fn receive(
     let mut start = Some(start);
     loop {
         match orders.next().await {
-            Ok(Some(AnyOrder::Order(order))) => match *order {
-                // The receiver may have ended already.
-                Order::Start { at_ns } => drop(start.take().map(|start| start.send(at_ns))),
-                Order::Stop => drop(stop.send(true)),
-                Order::Clock { sent_ns } => {
-                    let at_ns = clock::machine_ns(Instant::now());
-                    drop(reporter.send(Report::Clock { sent_ns, at_ns }));
-                }
-                Order::Prepare(_) => return GenerateError::NoTask(order),
-            },
-            Ok(Some(AnyOrder::Control(control))) => feedback.obey(control),
+            // The receiver may have ended already.
+            Ok(Some(Order::Start { at_ns })) => drop(start.take().map(|start| start.send(at_ns))),
+            Ok(Some(Order::Stop)) => drop(stop.send(true)),
+            Ok(Some(Order::Clock { sent_ns })) => {
+                let at_ns = clock::machine_ns(Instant::now());
+                drop(reporter.send(Report::Clock { sent_ns, at_ns }));
+            }
+            Ok(Some(Order::Control(control))) => feedback.obey(control),
+            Ok(Some(order @ Order::Prepare(_))) => return GenerateError::NoTask(Box::new(order)),
             Ok(None) => return GenerateError::Orphaned,
             Err(error) => return error.into(),
         }
@@ -201,12 +199,9 @@ async fn report(
                 None => return,
             },
             _ = ticks.tick() => {
-                if let Some(observed) = feedback.observed()
-                    && writer.say(&observed).await.is_err()
-                {
-                    return;
-                }
-                vec![Report::Counts(counters.now()), Report::Interval(counters.take_interval())]
+                let observed = feedback.observed().map(Report::Observed);
+                let counts = [Report::Counts(counters.now()), Report::Interval(counters.take_interval())];
+                observed.into_iter().chain(counts).collect()
             }
         };
         let is_news = |report: &Report| !matches!(report, Report::Interval(interval) if interval.is_empty());
