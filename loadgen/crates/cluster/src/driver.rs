@@ -301,7 +301,7 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
-    /// How another system than Veil is administered.
+    /// How the system is administered, if it can be.
     fn operator(&self) -> Option<Arc<dyn Operator>> {
         None
     }

@@ -1,9 +1,8 @@
 //! What an operator does through a system's own interfaces. It needs no control of the nodes' processes.
 
-use futures_util::future::BoxFuture;
 use veil_types::NodeId;
 
-use crate::{DriverError, evidence::Observation};
+use crate::{Cluster, DriverFuture, evidence::Observation};
 
 /// An action that concerns one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,10 +43,13 @@ impl Action {
 /// Administers a system.
 pub trait Operator: Send + Sync {
     /// Performs an action. One that the system does not need succeeds.
-    fn perform(&self, action: Action, node: NodeId) -> BoxFuture<'_, Result<(), DriverError>>;
+    fn perform(&self, action: Action, node: NodeId) -> DriverFuture<'_>;
 
-    /// Whether the scenario says how a node is replaced.
+    /// Whether an empty node is known to get its data back from the others.
     fn can_replace(&self) -> bool;
+
+    /// Starts a node whose data was deleted, and has the others take it in.
+    fn rejoin<'a>(&'a self, cluster: &'a dyn Cluster, node: NodeId) -> DriverFuture<'a>;
 
     /// What the fault of this name, and membership changes, have done at a node since the last call.
     fn take_effects(&self, fault: &str, node: NodeId) -> Vec<Observation>;

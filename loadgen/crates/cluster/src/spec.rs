@@ -64,7 +64,7 @@ pub trait Blueprint: Send + Sync {
         None
     }
 
-    /// How the system is administered, unless it speaks Veil's protocol.
+    /// How the system is administered, if it can be.
     fn operator(&self) -> Option<Arc<dyn Operator>> {
         None
     }

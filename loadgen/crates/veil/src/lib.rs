@@ -13,7 +13,6 @@ mod simulated;
 pub use self::{
     credentials::Credentials,
     key::ClusterKey,
-    membership::rejoin,
     nodes::VeilNodes,
     peers::start_peers,
     settings::StartOptions,

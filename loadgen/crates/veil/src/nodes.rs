@@ -7,6 +7,7 @@ use loadgen_cluster::{
     DriverError, NodePrograms,
     access::NodeAccess,
     link::Shape,
+    operator::Operator,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Ready, Routing, Runtime},
 };
 use loadgen_drivers::{Processes, routes::PROBE_TIMEOUT};
@@ -21,6 +22,7 @@ use crate::{
     credentials::Credentials,
     database::RunDatabase,
     key::ClusterKey,
+    membership::VeilOperator,
     node_log,
     settings::{StartOptions, driver_options, everybody_may_register, experiment, founding},
 };
@@ -153,6 +155,10 @@ impl Blueprint for VeilNodes {
     ) -> Option<BoxFuture<'_, Option<Duration>>> {
         let network = self.credentials.as_a_node(network);
         Some(Box::pin(async move { says_hello(&*network, &address, &link).await }))
+    }
+
+    fn operator(&self) -> Option<Arc<dyn Operator>> {
+        Some(Arc::new(VeilOperator))
     }
 
     fn clean_up(&self) -> BoxFuture<'_, ()> {

@@ -219,7 +219,7 @@ impl Injector {
         let unable = missing.map(|missing| missing.member).collect();
         let mut choice = Choice {
             target,
-            topology: Topology { rejoin: Some(loadgen_veil::rejoin), ..Topology::of(&*cluster) },
+            topology: Topology::of(&*cluster),
             spared,
             unable,
             offset,

@@ -15,12 +15,6 @@ pub enum FaultError {
     /// The driver has failed.
     #[error(transparent)]
     Driver(#[from] DriverError),
-    /// The node does not exist.
-    #[error("there is no node n{node}")]
-    NoNode {
-        /// The requested node.
-        node: NodeId,
-    },
     /// The driver has no disks to fill.
     #[error("node n{node}: its disk cannot be filled: that takes a volume of limited size")]
     NoDisk {
@@ -38,16 +32,6 @@ pub enum FaultError {
     NoMachine {
         /// The node whose machine was to be broken.
         node: NodeId,
-    },
-    /// The other nodes could not remove the node, or add it again.
-    #[error("node n{node} cannot be replaced: cannot {what}: {source}")]
-    Membership {
-        /// The node that was to be replaced.
-        node: NodeId,
-        /// The step that failed.
-        what: &'static str,
-        /// The answer of the others.
-        source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// A link that should be cut is not.
     #[error("the link from n{from} to n{to} is cut, but a connection still came through")]

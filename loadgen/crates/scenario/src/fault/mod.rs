@@ -36,7 +36,7 @@ pub use self::{
     nodes::throttle::Share,
     properties::{ProcessState, Properties},
     setting::{Cut, Dice, FaultKey, Setting, Settings, settings},
-    topology::{Rejoin, Site, Topology},
+    topology::{Site, Topology},
 };
 
 /// Exports faults, and defines functions that list them with their default settings.

@@ -3,11 +3,7 @@
 use loadgen_cluster::{Cluster, process_name};
 use veil_types::NodeId;
 
-use super::FaultFuture;
 use crate::member::SERVICE_PREFIX;
-
-/// Starts a node whose data was deleted, and has the others take it in.
-pub type Rejoin = for<'a> fn(&'a dyn Cluster, NodeId) -> FaultFuture<'a>;
 
 /// Where a fault acts.
 pub struct Site<'a> {
@@ -33,8 +29,6 @@ pub struct Topology {
     pub nodes: Vec<NodeId>,
     /// The other containers of a Compose project. Replicas have the same name.
     pub services: Vec<(NodeId, String)>,
-    /// How an empty node becomes a member again, if the cluster has no operator.
-    pub rejoin: Option<Rejoin>,
 }
 
 impl Topology {
@@ -43,7 +37,6 @@ impl Topology {
         Self {
             nodes: cluster.members().iter().map(|member| member.id).collect(),
             services: cluster.services(),
-            rejoin: None,
         }
     }
 

@@ -23,7 +23,7 @@ fn read(cluster: &str, keys: &str) -> Fault {
 /// The pairs that a fault separates.
 fn separated(fault: &Fault, nodes: u64) -> Vec<(u64, u64)> {
     let services = vec![(31, "db".to_owned()), (32, "db".to_owned()), (33, "leader".to_owned())];
-    let topology = Topology { nodes: (1..=nodes).collect(), services, rejoin: None };
+    let topology = Topology { nodes: (1..=nodes).collect(), services };
     let names = fault.target.to_string();
     let targets = names.split(", ").flat_map(|name| topology.named(name));
     let links: BTreeSet<_> = targets.flat_map(|node| fault.kind.effect_in(&topology, node).links()).collect();

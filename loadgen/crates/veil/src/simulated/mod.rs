@@ -21,12 +21,16 @@ use veil_env::{Entropy, disk::SimulatedFiles, network::Network, system_clock};
 use veil_types::{Member, NodeId};
 
 pub use self::simulation::{first_panic, in_simulation};
-use crate::settings::{StartOptions, everybody_may_register, founding};
+use crate::{
+    membership::VeilOperator,
+    settings::{StartOptions, everybody_may_register, founding},
+};
 use loadgen_cluster::{
     ClockControl, Cluster, Crash, Description, DiskControl, DriverError, MachineControl, NodeControl,
     access::NodeAccess,
     evidence::Observation,
     link::{Links, OUTSIDE, Quality},
+    operator::Operator,
 };
 
 use self::{
@@ -166,6 +170,10 @@ impl Cluster for SimulatedCluster {
 
     fn transport(&self) -> Arc<dyn Network> {
         Arc::new(self.network.clone())
+    }
+
+    fn operator(&self) -> Option<Arc<dyn Operator>> {
+        Some(Arc::new(VeilOperator))
     }
 
     fn crash(&self) -> Option<Crash> {

@@ -12,7 +12,7 @@ use std::{
 
 use loadgen_client::Leaders;
 use loadgen_cluster::{
-    DriverError, DriverFuture,
+    Cluster, DriverError, DriverFuture,
     error::{LocalError, at_path},
     evidence::Observation,
     launch::{Launch, Supervisor},
@@ -188,6 +188,15 @@ impl Operator for CommandOperator {
 
     fn can_replace(&self) -> bool {
         self.custom.node.has_replacement()
+    }
+
+    fn rejoin<'a>(&'a self, cluster: &'a dyn Cluster, node: NodeId) -> DriverFuture<'a> {
+        Box::pin(async move {
+            self.perform(Action::Remove, node).await?;
+            self.perform(Action::Add, node).await?;
+            cluster.restart(node).await?;
+            self.perform(Action::Join, node).await
+        })
     }
 
     fn take_effects(&self, fault: &str, node: NodeId) -> Vec<Observation> {

@@ -15,13 +15,12 @@ use veil_types::NodeId;
 
 use super::machine::{EXIT_GRACE, Observations, exit_within, machines, quote_log};
 use crate::fault::{
-    Effect, FaultError, FaultFuture, Rejoin, Site,
+    Effect, FaultError, FaultFuture, Site,
     nodes::replace::{can_replace, rejoin_empty},
 };
 
 pub(super) struct Rotting {
     node: NodeId,
-    rejoin: Option<Rejoin>,
     files: String,
     how: Corruption,
     /// Why the node has not started.
@@ -33,7 +32,6 @@ impl Rotting {
     pub(super) fn new(site: &Site, files: &str, how: Corruption) -> Self {
         Self {
             node: site.node,
-            rejoin: site.topology.rejoin,
             files: files.to_owned(),
             how,
             refusal: OnceLock::new(),
@@ -75,7 +73,7 @@ impl Rotting {
 
     async fn replace(&self, cluster: &dyn Cluster) -> Result<(), FaultError> {
         cluster.wipe(self.node).await?;
-        rejoin_empty(cluster, self.node, self.rejoin).await
+        rejoin_empty(cluster, self.node).await
     }
 }
 

@@ -3,12 +3,10 @@
 
 use std::time::Duration;
 
-use loadgen_cluster::{Cluster, DriverError, operator::Action};
+use loadgen_cluster::{Cluster, DriverError};
 use veil_types::NodeId;
 
-use crate::fault::{
-    Capability, Definition, Effect, FaultError, FaultFuture, ProcessState, Properties, Rejoin, Site,
-};
+use crate::fault::{Capability, Definition, Effect, FaultError, FaultFuture, ProcessState, Properties, Site};
 
 /// How long a replacement may be unavailable, while it receives all data.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(10);
@@ -38,11 +36,11 @@ impl Definition for Replace {
     }
 
     fn effect(&self, site: &Site) -> Box<dyn Effect> {
-        Box::new(Replacing(site.node, site.topology.rejoin))
+        Box::new(Replacing(site.node))
     }
 }
 
-struct Replacing(NodeId, Option<Rejoin>);
+struct Replacing(NodeId);
 
 impl Effect for Replacing {
     fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
@@ -53,29 +51,18 @@ impl Effect for Replacing {
     }
 
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
-        Box::pin(rejoin_empty(cluster, self.0, self.1))
+        Box::pin(rejoin_empty(cluster, self.0))
     }
 }
 
 /// Whether an empty node is known to get its data back from the others.
 pub(crate) fn can_replace(cluster: &dyn Cluster) -> bool {
-    let is_veil = cluster.states().is_none();
-    cluster.members().len() > 1 && cluster.operator().map_or(is_veil, |operator| operator.can_replace())
+    cluster.members().len() > 1 && cluster.operator().is_some_and(|operator| operator.can_replace())
 }
 
 /// Replaces a node that is down, and whose data was deleted, with an empty one.
-pub(crate) async fn rejoin_empty(
-    cluster: &dyn Cluster,
-    node: NodeId,
-    rejoin: Option<Rejoin>,
-) -> Result<(), FaultError> {
-    let Some(operator) = cluster.operator() else {
-        let rejoin =
-            rejoin.ok_or_else(|| DriverError::new("the members of this system cannot be changed"))?;
-        return rejoin(cluster, node).await;
-    };
-    operator.perform(Action::Remove, node).await?;
-    operator.perform(Action::Add, node).await?;
-    cluster.restart(node).await?;
-    Ok(operator.perform(Action::Join, node).await?)
+pub(crate) async fn rejoin_empty(cluster: &dyn Cluster, node: NodeId) -> Result<(), FaultError> {
+    let operator =
+        cluster.operator().ok_or_else(|| DriverError::new("the members of this system cannot be changed"))?;
+    Ok(operator.rejoin(cluster, node).await?)
 }
