@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_scenario::{OperationId, OutcomeKind, client::OperationNames, legacy};
+use loadgen_scenario::{OperationId, OperationKind, OutcomeKind, client::OperationNames};
 use serde::{Deserialize, Serialize};
 use veil_directory::MAX_GRANTS;
 use veil_types::codec;
@@ -27,6 +27,17 @@ const FIRST_VERSION: u8 = crate::formats::HISTORY.oldest;
 const _: () = assert!(HISTORY_HEAD == MAGIC.len() + 1, "magic and version");
 /// The maximum length of a record, bytes. A larger length means that the file is damaged.
 const MAX_RECORD: usize = 64 << 20;
+
+/// The named request that a history before version 3 has as `kind`.
+fn named_operation(kind: OperationKind, names: OperationNames) -> OperationId {
+    use OperationKind::*;
+    let placeholders = [
+        Register, Seal, Discover, View, Grant, Request, Group, Inbox, Session, Approve, Revoke, Read, Write,
+        Cas, Get, Put, Append, Add, Transfer, Txn,
+    ];
+    let own = names.own().zip(placeholders).find(|(_, placeholder)| *placeholder == kind);
+    own.map_or(kind.into(), |((id, _), _)| id)
+}
 
 /// A record of the history. Times are nanoseconds since the start of the first stage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -104,11 +115,11 @@ impl HistoryRecord {
         match self {
             _ if names.own().len() == 0 => self,
             Self::Invoke { op, due_ns, at_ns, call: Call::Standard { node, kind, key, value } } => {
-                let call = NamedCall { node, kind: legacy::operation(kind, names), key, value };
+                let call = NamedCall { node, kind: named_operation(kind, names), key, value };
                 Self::InvokeNamed { op, due_ns, at_ns, call }
             }
             Self::Shed { op, due_ns, kind } => {
-                let kind = kind.built_in().map_or(kind, |kind| legacy::operation(kind, names));
+                let kind = kind.built_in().map_or(kind, |kind| named_operation(kind, names));
                 Self::Shed { op, due_ns, kind }
             }
             other => other,

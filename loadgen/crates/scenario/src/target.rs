@@ -208,10 +208,7 @@ pub enum When {
 }
 
 impl When {
-    /// The names that scenarios may use, in the order in which messages list them. `whole` is the former name of
-    /// `healthy`: recorded runs contain it.
-    pub const NAMES: [(&'static str, Self); 3] =
-        [("due", Self::Due), ("healthy", Self::Healthy), ("whole", Self::Healthy)];
+    pub(crate) const ALL: [Self; 2] = [Self::Due, Self::Healthy];
 
     /// The name used in scenarios.
     pub fn name(self) -> &'static str {

@@ -2,7 +2,6 @@
 
 pub(crate) mod flow;
 pub(crate) mod form;
-pub mod legacy;
 pub(crate) mod named;
 pub(crate) mod request;
 #[cfg(test)]

@@ -77,7 +77,7 @@ pub struct NamedRequests {
     pub(super) names: &'static [&'static str],
     /// The names of the flows and requests, as the file orders them.
     pub(crate) written: Vec<String>,
-    /// The requests of each operation, with their weights. Only [`legacy`](crate::legacy) gives one several.
+    /// The requests of each operation, with their weights. Only a migrated scenario gives one several.
     pub by_operation: BTreeMap<OperationId, Vec<Weighted>>,
 }
 

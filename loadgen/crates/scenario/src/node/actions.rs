@@ -74,8 +74,7 @@ pub(super) fn read(node: &Section) -> Result<Vec<ActionCommand>, Invalid> {
     }
     // A copy of the scenario has them sorted, and must draw the same schedule.
     faults.sort_by(|a, b| a.key().cmp(b.key()));
-    // Scenarios for 0.1.4 may use the names of newer faults, which then give way.
-    let mut taken = FaultKind::names(|kind| !kind.capability().is_of_messages());
+    let mut taken = FaultKind::names(|kind| !crate::migration::may_be_redefined(kind));
     for item in faults {
         let name = fault_name(&item, item.name_in(&table), &taken)?;
         taken.push(name);

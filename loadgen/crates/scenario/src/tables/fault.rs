@@ -29,7 +29,7 @@ table! {
         /// a uniform random delay up to this, at most `every`
         spread: Duration = duration().or_omitted("0s") => fault.spread;
         /// otherwise, it also [waits for a healthy cluster](scenarios.md#timing)
-        when: When = named(When::NAMES).or_omitted("due") => fault.when.name();
+        when: When = choice(&When::ALL, When::name).or_omitted("due") => fault.when.name();
         /// it also waits for this [event](scenarios.md#triggers) of the previous fault
         after: Option<After> = choice(&After::ALL, After::name).optional()
             => fault.trigger.map(|trigger| trigger.after.name());

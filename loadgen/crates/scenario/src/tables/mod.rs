@@ -20,7 +20,7 @@ use crate::{
     Experiment, Scenario, ScenarioError, Stage,
     document::{Section, Source},
     keys::{REQUIRED, format::*, table},
-    user_system,
+    migration, user_system,
 };
 
 table! {
@@ -85,13 +85,15 @@ impl Scenario {
         file: &str,
     ) -> Result<(Self, hunt::HuntSettings), ScenarioError> {
         let source = Source { file, text };
-        let table = source.parse()?;
+        let mut table = source.parse()?;
+        migration::rename(&mut table);
         let root = RootKeys(Section::root(&source, &table, &RootKeys::table().names())?);
         root.version()?;
         let seed = root.seed()?;
         // This only checks `[matrix]` and `repeat`. [`Experiment`] applies them.
         matrix::check(&root)?;
-        let described = user_system::read(&root, text)?;
+        let mut described = user_system::read(&root, text)?;
+        described.iter_mut().for_each(|system| migration::group_rarest(&table, system));
         let cluster = cluster::read(&ClusterKeys::within(&root, "cluster")?, described)?;
         let section = LoadKeys::within(&root, "load")?;
         let load = load::read(&section, &cluster)?;

@@ -234,8 +234,6 @@ target = "n1"
     let late: Duration = (5..).step_by(2).zip(&kills).map(|(due, kill)| kill.at - due * SECOND).sum();
     assert!((15 * SECOND..35 * SECOND).contains(&late), "of 25 s expected: {late:?}");
     assert!(faults.iter().any(|fault| fault.at == 30 * SECOND && fault.when == When::Due));
-    // The former name of "healthy".
-    assert_eq!(parse(&text.replace("healthy", "whole")), parse(text));
 }
 
 /// As long as the list of faults stays the same, a seed always gives the same schedule. So a seed is enough to report a

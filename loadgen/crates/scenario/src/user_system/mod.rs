@@ -12,7 +12,7 @@ use toml::{Table, Value};
 
 use crate::{
     Cluster, FlowLoad, HistoryCheck, Images, Load, OperationId, Origin,
-    client::{Client, ClientKeys, Driving, OperationNames, Request, legacy},
+    client::{Client, ClientKeys, Driving, OperationNames, Request},
     document::{Invalid, Section},
     node::{Node, Source},
     rules::{Check, DataRule, Database, LogRules, checks, data},
@@ -201,7 +201,6 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<UserSystem>>
     }
     let mut verbatim: Table =
         text.parse().map_err(|error: toml::de::Error| node.invalid(error.message(), "TOML"))?;
-    let beside_other = legacy::named_beside_other(&verbatim);
     verbatim.retain(|key, _| VERBATIM.contains(&key));
     let table = verbatim.get_mut("node").and_then(|node| node.as_table_mut());
     let (node, folder) = Node::read(&node, table.as_deref())?;
@@ -219,17 +218,13 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<UserSystem>>
         None
     };
     let has_workload = verbatim.contains_key("workload");
-    let mut client = Client::read(&client, &node.ports, workload.model, has_workload)?;
+    let client = Client::read(&client, &node.ports, workload.model, has_workload)?;
     // The stored scenario has `[workload]`, so a weight has to tell such a request from the standard operation.
     if let Some(lone) = client.lone_request().filter(|_| !has_workload)
         && let Some(Value::Table(request)) =
             verbatim.get_mut("client").and_then(|client| client.get_mut("http")?.get_mut(lone))
     {
         request.entry("weight").or_insert(1.into());
-    }
-    if let Some((named, spared)) = client.named.as_mut().zip(beside_other).filter(|_| client.flows.is_empty())
-    {
-        legacy::group_rarest(named, &spared);
     }
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.
     if client.named.is_none() {
