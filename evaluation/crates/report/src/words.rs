@@ -54,8 +54,9 @@ pub fn subject(run: &RunDirectory) -> String {
         let addresses: Vec<_> = m.nodes.iter().map(|node| node.client_address.as_str()).collect();
         return format!("service at {}, scenario {}", addresses.join(", "), m.scenario);
     }
-    if let Some(Compose { file, services }) = cluster.source() {
-        let (file, mut services) = (file.file_name().unwrap_or_default().display(), services.clone());
+    if let Some(Compose(project)) = cluster.source() {
+        let (file, mut services) =
+            (project.files[0].file_name().unwrap_or_default().display(), project.services.clone());
         services.dedup();
         return format!(
             "Compose project {file}, with load on {}, scenario {}",

@@ -4,11 +4,7 @@ use std::{future::ready, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates};
-use loadgen_scenario::{
-    UserSystem,
-    node::{Address, Source},
-    workload::Answer,
-};
+use loadgen_scenario::{UserSystem, node::Address, workload::Answer};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{
@@ -64,10 +60,7 @@ impl Leaders {
         let nodes = vec![Default::default(); client.nodes()];
         let (claims, mut asking) =
             (Arc::new(Mutex::new(Claims { nodes, ..Claims::default() })), JoinSet::new());
-        let services = match &custom.node.source {
-            Source::Compose { services, .. } => services.clone(),
-            Source::Commands | Source::Image(_) => Vec::new(),
-        };
+        let services = custom.node.source.services().to_vec();
         for node in 0..client.nodes() {
             asking.spawn(ask(client.clone(), node, services.clone(), claims.clone()));
         }

@@ -150,9 +150,7 @@ fn machine_obstacle(capability: Capability, cluster: &Cluster) -> Option<String>
 async fn network_obstacle(cluster: &Cluster, program: &Path) -> Option<String> {
     let node = cluster.node()?;
     match node.source {
-        Source::Compose { .. } => {
-            loadgen_docker::can_filter(program).await.err().map(|error| error.to_string())
-        }
+        Source::Compose(_) => loadgen_docker::can_filter(program).await.err().map(|error| error.to_string()),
         Source::Commands if node.is_isolated() => {
             isolated::check(program).await.err().map(|_| "this machine cannot isolate nodes".to_owned())
         }

@@ -119,9 +119,14 @@ impl Cluster {
         Some(&self.node()?.source)
     }
 
+    /// The Compose services that are its nodes, in their order.
+    pub(crate) fn node_services(&self) -> &[String] {
+        self.source().map_or(&[], Source::services)
+    }
+
     /// Whether the nodes are services of a Compose project.
     pub fn is_compose(&self) -> bool {
-        matches!(self.source(), Some(Source::Compose { .. }))
+        matches!(self.source(), Some(Source::Compose(_)))
     }
 
     /// Whether each node has a network namespace of its own.

@@ -10,7 +10,6 @@ use crate::{
     Cluster, Fault, Member, Target,
     fault::{BreakCall, Capability, FaultKind, NodeKind},
     member::SERVICE_PREFIX,
-    node::Source,
 };
 
 /// A separate stream of random numbers, so that the types and times of chaos do not depend on the services.
@@ -75,10 +74,7 @@ pub struct UnknownService {
 impl Inventory {
     /// What the scenario alone tells. A Compose project has to be [started](Self::with_services) for the rest.
     pub fn new(cluster: &Cluster) -> Self {
-        let services = match cluster.source() {
-            Some(Source::Compose { services, .. }) => &services[..],
-            _ => &[],
-        };
+        let services = cluster.node_services();
         let node = |index: u32| {
             let member = Member::Node(u64::from(index) + 1);
             let service = services.get(index as usize).cloned();

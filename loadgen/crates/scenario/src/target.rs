@@ -229,7 +229,7 @@ impl Cluster {
                 _ if system.node.is_running() => NodeKind::Running,
                 Source::Commands => NodeKind::Commands,
                 Source::Image(_) => NodeKind::Image,
-                Source::Compose { .. } => NodeKind::Compose,
+                Source::Compose(_) => NodeKind::Compose,
             },
             System::Veil(_) => NodeKind::Veil,
             System::BuiltIn(_) => NodeKind::BuiltIn,
@@ -242,9 +242,8 @@ impl Cluster {
         if let Some(node) = ids.clone().find(|node| process_name(*node) == folded(name)) {
             return vec![node];
         }
-        let Some(Source::Compose { services, .. }) = self.source() else { return Vec::new() };
         let name = name.strip_prefix(SERVICE_PREFIX).unwrap_or(name);
-        ids.zip(services).filter(|(_, service)| *service == name).map(|(node, _)| node).collect()
+        ids.zip(self.node_services()).filter(|(_, service)| *service == name).map(|(node, _)| node).collect()
     }
 
     /// The nodes that have this name, or else the service.
@@ -256,13 +255,12 @@ impl Cluster {
 
     /// The Compose service that is this node.
     pub fn service_of(&self, node: NodeId) -> Option<&str> {
-        let Source::Compose { services, .. } = self.source()? else { return None };
-        services.get(node.checked_sub(1)? as usize).map(String::as_str)
+        self.node_services().get(node.checked_sub(1)? as usize).map(String::as_str)
     }
 
     /// What the user calls each node that is a Compose service: `app`, or `app-2` for one of its replicas.
     pub fn node_labels(&self) -> std::collections::BTreeMap<NodeId, String> {
-        let Some(Source::Compose { services, .. }) = self.source() else { return Default::default() };
+        let services = self.node_services();
         let label = |(index, name): (usize, &String)| {
             let count = |among: &[String]| among.iter().filter(|other| *other == name).count();
             if count(services) == 1 { name.clone() } else { format!("{name}-{}", count(&services[..=index])) }

@@ -30,7 +30,7 @@ use crate::{
 const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
 /// Builds and pulls can be slow.
-pub(crate) const COMPOSE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const COMPOSE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 table! {
     NodeKeys "node" "`[node]`" {
@@ -159,7 +159,6 @@ pub struct Node {
     pub(crate) observes_calls: bool,
     /// Where they are, if they are already running.
     pub(crate) addresses: Vec<Template>,
-    pub(crate) compose: Option<ComposeOptions>,
     /// The services at which faults are drawn.
     pub(crate) targets: Option<Vec<String>>,
     pub(crate) prepare: Option<Vec<Template>>,
@@ -184,20 +183,19 @@ pub enum Source {
     Commands,
     /// The image with this name.
     Image(String),
-    /// A Compose file.
-    Compose {
-        /// Its path.
-        file: PathBuf,
-        /// The services that are nodes, in their order.
-        services: Vec<String>,
-    },
+    /// A Compose project, as the scenario has it. [`UserSystem::compose`](crate::UserSystem::compose) completes it.
+    Compose(Box<ComposeOptions>),
 }
 
 impl Source {
-    /// The file and the services of a Compose project.
-    pub(crate) fn project(&self) -> Option<(&PathBuf, &[String])> {
-        let Self::Compose { file, services } = self else { return None };
-        Some((file, services))
+    /// The Compose project, if it is one.
+    pub(crate) fn project(&self) -> Option<&ComposeOptions> {
+        if let Self::Compose(project) = self { Some(project) } else { None }
+    }
+
+    /// The Compose services that are nodes, in their order. Other sources have none.
+    pub fn services(&self) -> &[String] {
+        self.project().map_or(&[], |project| &project.services)
     }
 
     /// The drivers that can start it, the default first.
@@ -205,7 +203,7 @@ impl Source {
         match self {
             Self::Commands => &[Driver::Process],
             Self::Image(_) => &[Driver::Docker, Driver::Hosts],
-            Self::Compose { .. } => &[Driver::Docker],
+            Self::Compose(_) => &[Driver::Docker],
         }
     }
 
@@ -213,16 +211,16 @@ impl Source {
         match self {
             Self::Commands => "command",
             Self::Image(_) => "image",
-            Self::Compose { .. } => "compose",
+            Self::Compose(_) => "compose",
         }
     }
 
     fn read(section: &Section, compose: Option<&ComposeOptions>) -> Result<Self, Invalid> {
-        if let Some(ComposeOptions { files, services, .. }) = compose {
+        if let Some(project) = compose {
             if let Some(image) = section.get("image") {
                 return Err(image.invalid("cannot be combined with node.compose", "no such key"));
             }
-            return Ok(Self::Compose { file: files[0].clone(), services: services.clone() });
+            return Ok(Self::Compose(Box::new(project.clone())));
         }
         match section.get("image") {
             Some(image) => Ok(Self::Image(image.string("the name of an image")?.to_owned())),
@@ -237,7 +235,7 @@ impl Source {
         let unused: &[&str] = match self {
             Self::Commands => &["image", "services"],
             Self::Image(_) => &["services", "init", "user"],
-            Self::Compose { .. } => &[&["command", "init", "files", "user"][..], &NAMES].concat(),
+            Self::Compose(_) => &[&["command", "init", "files", "user"][..], &NAMES].concat(),
         };
         match unused.iter().find_map(|key| section.get(key)) {
             Some(item) => {
@@ -340,7 +338,6 @@ impl Node {
         };
         let node = Self {
             source: if is_running { Source::Commands } else { source },
-            compose: compose.filter(|_| !is_running),
             targets: section.targets()?.filter(|_| !is_running),
             addresses,
             ports,
@@ -424,7 +421,7 @@ fn ports(
     const NAMED: &str = "names such as [\"client\", \"peer\"], for which the run chooses numbers; \
                          your own numbers need node.network = \"isolated\", or containers";
     const NUMBERED: &str = "the ports at which each node listens, such as { client = 2379 }";
-    let is_compose = matches!(source, Source::Compose { .. });
+    let is_compose = matches!(source, Source::Compose(_));
     let (item, expected) = match section.get("ports") {
         None if is_compose => return Err(section.invalid("ports", "missing", NUMBERED)),
         None => return Ok(vec![("client".to_owned(), None)]),

@@ -136,9 +136,9 @@ fn nodes(keys: &ClusterKeys, cluster: &Cluster) -> Result<u32, Invalid> {
         (Some(item), _) if running > 0 => {
             item.integer_among(&[running], "the number of addresses in node.address")?
         }
-        (None, Some(Source::Compose { services, .. })) => services.len() as u32,
-        (Some(item), Some(Source::Compose { services, .. })) => {
-            item.integer_among(&[services.len() as u32], "the number of node.services")?
+        (None, Some(Source::Compose(project))) => project.services.len() as u32,
+        (Some(item), Some(Source::Compose(project))) => {
+            item.integer_among(&[project.services.len() as u32], "the number of node.services")?
         }
         (Some(item), _) if system.properties().has_workers => item.integer_among(
             &[1, 3, 5],

@@ -1,4 +1,4 @@
-//! Faults at services, at links between some members, and at crash points.
+//! Faults at followers, services, crash points and calls, and between groups of members.
 
 use std::collections::BTreeSet;
 

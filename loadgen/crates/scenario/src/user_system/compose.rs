@@ -5,11 +5,7 @@ use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 use toml::{Table, Value};
 
 use super::UserSystem;
-use crate::{
-    client::Driving,
-    node::{COMPOSE_TIMEOUT, Probe},
-    template::TemplateError,
-};
+use crate::{client::Driving, node::Probe, template::TemplateError};
 
 impl UserSystem {
     /// The ports at which the client, or a command that runs on this machine, may connect to this machine.
@@ -70,14 +66,15 @@ impl UserSystem {
 
     /// Whether the services of its Compose project can reach other hosts.
     pub fn egress(&self) -> Egress {
-        let stated = self.node.compose.as_ref().map_or(Egress::Denied, |read| read.egress);
-        self.node.source.project().map_or(Egress::Allowed, |_| Egress::imposed().unwrap_or(stated))
+        self.node
+            .source
+            .project()
+            .map_or(Egress::Allowed, |project| Egress::imposed().unwrap_or(project.egress))
     }
 
     /// Whether its Compose project writes to the originals of bind mounts and external volumes.
     pub fn shares_data(&self) -> bool {
-        self.node.source.project().is_some()
-            && self.node.compose.as_ref().is_some_and(|read| read.external == External::Shared)
+        self.node.source.project().is_some_and(|project| project.external == External::Shared)
     }
 
     /// The Compose project, if the nodes are its services.
@@ -85,21 +82,14 @@ impl UserSystem {
     /// # Errors
     /// If a template of `node.env` cannot be filled in.
     pub fn compose(&self) -> Result<Option<ComposeOptions>, TemplateError> {
-        // The source is public, and may have been changed since it was read.
-        let Some((file, services)) = self.node.source.project() else { return Ok(None) };
-        let read = self.node.compose.as_ref();
-        let files = std::iter::once(file).chain(read.into_iter().flat_map(|read| &read.files[1..]));
+        let Some(project) = self.node.source.project() else { return Ok(None) };
         Ok(Some(ComposeOptions {
-            files: files.map(|file| self.folder.join(file)).collect(),
-            is_exact: read.is_some_and(|read| read.is_exact),
-            services: services.to_vec(),
+            files: project.files.iter().map(|file| self.folder.join(file)).collect(),
             env: self.preparation()?.1,
             local_ports: self.local_ports(),
             has_programs: self.has_programs(),
-            external: read.map_or(External::Copy, |read| read.external),
-            timeout: read.map_or(COMPOSE_TIMEOUT, |read| read.timeout),
             egress: self.egress(),
-            unconfined: read.map(|read| read.unconfined.clone()).unwrap_or_default(),
+            ..project.clone()
         }))
     }
 }

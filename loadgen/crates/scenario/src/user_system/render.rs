@@ -67,7 +67,7 @@ impl UserSystem {
         let context = json!({ "vars": self.vars(), "scenario": self.folder.to_string_lossy() });
         let prepare =
             self.node.prepare.as_ref().map(|command| self.launch(command, &[], &context)).transpose()?;
-        let is_compose = matches!(self.node.source, Source::Compose { .. });
+        let is_compose = matches!(self.node.source, Source::Compose(_));
         Ok((prepare, render_all(self.node.all.env.iter().filter(|_| is_compose), &context)?))
     }
 

@@ -53,8 +53,8 @@ pub(super) async fn record(
     if let Ok((Some(prepare), _)) = custom.preparation() {
         words.extend(prepare.commands.concat());
     }
-    if let Source::Compose { file, .. } = &custom.node.source {
-        words.push(file.to_string_lossy().into_owned());
+    if let Source::Compose(project) = &custom.node.source {
+        words.push(project.files[0].to_string_lossy().into_owned());
     }
     if options.copies_sources
         && let Err(error) = copy_sources(&custom.folder, &words, &run.join(file::SOURCES))

@@ -130,7 +130,7 @@ async fn launch_nodes(
     let origin = match &custom.node.source {
         Source::Commands => None,
         Source::Image(name) => Some(Origin::Image(name.clone())),
-        Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(|project| {
+        Source::Compose(_) => custom.compose().map_err(DriverError::new)?.map(|project| {
             let listener = discovery.insert(SecretDiscovery::new(custom, &project, run));
             Origin::Compose(project, listener.clone())
         }),
