@@ -170,12 +170,12 @@ fn why_refused(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static 
 
 /// Whether a wrong answer is a finding without the scenario's limits.
 fn judges_answers(scenario: &Scenario) -> bool {
-    let Some(custom) = scenario.cluster.user_system().filter(|_| !scenario.checks_history()) else {
+    let Some(system) = scenario.cluster.user_system().filter(|_| !scenario.checks_history()) else {
         return true;
     };
     // A client program may report wrong answers as errors, and leave them to such a limit.
     let counts_errors =
         scenario.pass.limits.iter().any(|limit| matches!(limit.metric, Metric::Count(_) | Metric::OkRatio));
-    !custom.judged_operations().is_empty()
-        && (matches!(custom.client.driving, Driving::Http(_)) || !counts_errors)
+    !system.judged_operations().is_empty()
+        && (matches!(system.client.driving, Driving::Http(_)) || !counts_errors)
 }

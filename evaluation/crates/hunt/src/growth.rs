@@ -120,9 +120,9 @@ impl Leak {
                 });
             }
         } else if self.suspicion.is_none()
-            && let Some(custom) = scenario.cluster.user_system()
+            && let Some(system) = scenario.cluster.user_system()
         {
-            self.vars = custom.vars();
+            self.vars = system.vars();
             // Under faults, waiting requests pile up.
             let growth = growth.filter(|growth| growth.bytes.is_some() || scenario.faults.is_empty());
             let growth = growth.filter(|growth| growth.operations > self.cleared).cloned();

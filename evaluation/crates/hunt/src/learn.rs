@@ -125,15 +125,15 @@ impl Rules {
     /// A scenario with those of the rules whose names are not taken.
     pub(crate) fn add_to(&self, scenario: &Scenario) -> Result<Scenario> {
         let mut tables = self.tables.clone();
-        if let Some((custom, rules)) =
+        if let Some((system, rules)) =
             scenario.cluster.user_system().zip(tables.get_mut("rule").and_then(Value::as_table_mut))
         {
             let taken = Vec::from_iter(
-                custom
+                system
                     .checks
                     .iter()
                     .map(|one| &*one.name)
-                    .chain(custom.data_rules.iter().map(|one| &*one.name)),
+                    .chain(system.data_rules.iter().map(|one| &*one.name)),
             );
             rules.retain(|name, _| !taken.contains(&name));
         }
@@ -196,15 +196,15 @@ fn warn(outcome: &Outcome) {
 }
 
 /// Whether a request, or a step of a flow, may change something.
-fn writes(custom: &UserSystem, name: &str) -> bool {
-    let Driving::Http(requests) = &custom.client.driving else { return true };
+fn writes(system: &UserSystem, name: &str) -> bool {
+    let Driving::Http(requests) = &system.client.driving else { return true };
     let may_write = |name: &str| requests.get(name).is_none_or(|request| request.may_write());
-    custom.client.flow(name).map_or_else(|| may_write(name), |flow| flow.requests().any(may_write))
+    system.client.flow(name).map_or_else(|| may_write(name), |flow| flow.requests().any(may_write))
 }
 
 /// The scenario of the first or the second copy. Each has another mix and seed, and neither has the user's own checks.
 fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Scenario> {
-    let Some(custom) = base.cluster.user_system() else {
+    let Some(system) = base.cluster.user_system() else {
         return Err(HuntError::NothingLearned(
             "rules are learned from your own system, which [node] describes".to_owned(),
         ));
@@ -213,23 +213,23 @@ fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Sc
     (scenario.faults, scenario.chaos, scenario.pass.limits, scenario.pass.implied) = Default::default();
     scenario.seed = (base.seed + copy as u64) % Scenario::MAX_SEED;
     let (mut rate, mut needed) = (peak_rate(&base.load), 0.0_f64);
-    if custom.client.named.is_some() {
+    if system.client.named.is_some() {
         let name = |operation: &OperationId| base.operation_name(*operation);
         let usual = Vec::from_iter(base.load.mix.iter().filter(|(_, weight)| **weight > 0));
         // Rare requests get more of the load, and reads less.
         for (index, (operation, weight)) in usual.iter().enumerate() {
-            let factor = if writes(custom, name(operation)) { 100.0 } else { 50.0 }
+            let factor = if writes(system, name(operation)) { 100.0 } else { 50.0 }
                 * if copy == 1 && index % 2 == 0 { 2.0 } else { 1.0 };
             scenario.load.mix.insert(**operation, (factor * f64::from(**weight).sqrt()) as u32);
         }
         let share = |load: &loadgen_scenario::Load, operation| {
             f64::from(load.mix[operation]) / load.mix.values().map(|weight| f64::from(*weight)).sum::<f64>()
         };
-        for (operation, _) in usual.into_iter().filter(|(operation, _)| writes(custom, name(operation))) {
+        for (operation, _) in usual.into_iter().filter(|(operation, _)| writes(system, name(operation))) {
             let own = share(&scenario.load, operation);
             // No write comes at more than twice its usual rate.
             rate = rate.min(2.0 * peak_rate(&base.load) * share(&base.load, operation) / own);
-            let exits = custom.client.flow(name(operation)).map_or(0, |flow| flow.exits.len());
+            let exits = system.client.flow(name(operation)).map_or(0, |flow| flow.exits.len());
             needed = needed.max(ARRIVALS.max(2.0 * exits as f64 / ABANDON) / own);
         }
         if let Some(workload) = scenario.cluster.workload_mut() {
@@ -255,11 +255,11 @@ fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Sc
     }
     let removed = |key: &str| ScenarioChange { edit: Edit::Remove, ..change(key, false) };
     let mut changes = vec![removed("check"), removed("rule")];
-    let flows = custom.client.flows.iter().filter(|(_, flow)| !flow.is_once);
+    let flows = system.client.flows.iter().filter(|(_, flow)| !flow.is_once);
     changes.extend(
         flows.map(|(name, flow)| change(&format!("client.flows.{name}.abandon"), flow.abandon.max(ABANDON))),
     );
     changes.extend((copy == 1).then(|| change("client.timeouts.convergence", CONVERGENCE)));
-    changes.extend(custom.shares_data().then(|| change("node.external", "copy")));
+    changes.extend(system.shares_data().then(|| change("node.external", "copy")));
     Ok(Scenario::parse_changed(&scenario.to_toml(), "the scenario", &changes)?)
 }

@@ -124,7 +124,7 @@ impl Plan {
         for weight in load.mix.values_mut().filter(|_| varies_mix && rng.random_ratio(1, 3)) {
             *weight = (*weight * 4).min(1_000_000);
         }
-        let Some((custom, spec)) = cluster.user_system().zip(spec) else {
+        let Some((system, spec)) = cluster.user_system().zip(spec) else {
             if !settings.is_option("load.clients") {
                 load.clients = load.clients.min(rng.random_range(8..=48) * load.generators);
             }
@@ -139,7 +139,7 @@ impl Plan {
             load.mix.insert(OperationKind::Get.into(), 0);
         }
         // Only linearizability holds wherever a client goes. With `leader`, followers may be stale by design.
-        match custom.client.route {
+        match system.client.route {
             _ if settings.hunt.is_set("client.route") || rng.random() => {}
             Route::Fixed if spec.has_linearizable_keys => self.changes.push(change("client.route", "any")),
             Route::Any => self.changes.push(change("client.route", "fixed")),

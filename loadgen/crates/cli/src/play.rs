@@ -28,12 +28,12 @@ pub(super) struct Comparison {
 }
 
 impl Comparison {
-    pub(super) fn new(file: &Path, custom: &UserSystem) -> anyhow::Result<Self> {
-        let Driving::Http(requests) = &custom.client.driving else {
+    pub(super) fn new(file: &Path, system: &UserSystem) -> anyhow::Result<Self> {
+        let Driving::Http(requests) = &system.client.driving else {
             anyhow::bail!("a recording can only be compared with flows of HTTP requests");
         };
         let steps = |flow: &Flow| Vec::from_iter(flow.requests().map(|name| &requests[name]));
-        let flows = &custom.client.flows;
+        let flows = &system.client.flows;
         let reference =
             Reference::new(&super::har::read(file)?, &Vec::from_iter(flows.values().flat_map(steps)))?;
         let login = flows.values().find(|flow| flow.is_once).map(|flow| reference.align(&steps(flow), 0));
@@ -73,8 +73,8 @@ impl Sent {
 
 /// Plays a scenario at one node.
 pub(super) struct Player<'a> {
-    pub(super) system: &'a DryRun,
-    pub(super) custom: &'a UserSystem,
+    pub(super) dry_run: &'a DryRun,
+    pub(super) system: &'a UserSystem,
     pub(super) sent: &'a Sent,
     pub(super) comparison: Option<&'a Comparison>,
 }
@@ -90,8 +90,8 @@ struct User<'a> {
 impl Player<'_> {
     /// Logs in, and goes through each request and flow of the load, without think time.
     pub(super) async fn play(&self, named: &NamedRequests) -> anyhow::Result<()> {
-        let Self { system, custom, sent, comparison } = *self;
-        let node = system.node();
+        let Self { dry_run, system, sent, comparison } = *self;
+        let node = dry_run.node();
         let (users, rounds) = if comparison.is_some() { (USERS, ROUNDS) } else { (1, 1) };
         let replay = comparison.map(|one| one.reference.replay());
         let (mut user, mut number) = (User { turn: Turn::default(), replay, label: String::new() }, 0);
@@ -100,7 +100,7 @@ impl Player<'_> {
             let label = |text: String| comparison.map(|_| text).unwrap_or_default();
             (user.turn, user.label) = (turn, label(format!("user {}: ", client + 1)));
             self.take_exchanged();
-            if let Some(answered) = system.client().log_in_as(turn, node).await {
+            if let Some(answered) = dry_run.client().log_in_as(turn, node).await {
                 show((node, &answered));
                 self.compare_login(&mut user, &self.take_exchanged())?;
                 self.check(&Op::plain("the login"), &answered)?;
@@ -109,11 +109,11 @@ impl Player<'_> {
                 user.label = label(format!("user {}, round {}: ", client + 1, round + 1));
                 for (f, _) in named.by_operation.values().flatten().filter(|(_, weight)| *weight > 0) {
                     let op = Op { f, key: Some(0), value: json!(0) };
-                    if let Some(flow) = custom.client.flow(f) {
+                    if let Some(flow) = system.client.flow(f) {
                         user.turn.seed = user.turn.seed.wrapping_add(u64::from(round));
                         self.play_flow(&mut user, flow, Op { value: json!(number), ..op }).await?;
                     } else if (client, round) == (0, 0) {
-                        let answered = sent.note(f, system.ask(&op)).await;
+                        let answered = sent.note(f, dry_run.ask(&op)).await;
                         show((node, &answered));
                         self.check(&op, &answered)?;
                     }
@@ -121,16 +121,16 @@ impl Player<'_> {
                 }
             }
         }
-        system.client().traffic().1.warnings().for_each(console::aside);
+        dry_run.client().traffic().1.warnings().for_each(console::aside);
         Ok(())
     }
 
     async fn play_flow(&self, user: &mut User<'_>, flow: &Flow, mut op: Op) -> anyhow::Result<()> {
         let (name, began) = (op.f, Instant::now());
         let mut run = self
-            .system
+            .dry_run
             .client()
-            .begin(flow, user.turn, self.system.node(), &op)
+            .begin(flow, user.turn, self.dry_run.node(), &op)
             .context("a flow needs HTTP templates")?;
         let mut next = run.next_step();
         while let Some(step) = next {
@@ -139,9 +139,9 @@ impl Player<'_> {
                 true => sleep(step.pause[1]).await,
                 false => console::print(&format!("{}{}\n", user.label, title(name, flow, step.index)))?,
             }
-            let deadline = Instant::now() + self.custom.client.timeouts.setup;
+            let deadline = Instant::now() + self.system.client.timeouts.setup;
             let answered = self.sent.note(op.f, run.send(user.turn, deadline, || Some(began))).await;
-            show((self.system.node(), &answered));
+            show((self.dry_run.node(), &answered));
             next = run.next_step();
             // The user may have logged in again on the way.
             let mut exchanged = self.take_exchanged();
@@ -150,7 +150,7 @@ impl Player<'_> {
             if let Some(own) = own.filter(|_| next.as_ref().is_none_or(|next| !next.is_repeated)) {
                 self.compare(user, (name, flow), step.index, &own)?;
             }
-            if run.has_failed() || self.system.failure().is_some() {
+            if run.has_failed() || self.dry_run.failure().is_some() {
                 self.check(&op, &answered)?;
             }
         }
@@ -158,17 +158,17 @@ impl Player<'_> {
     }
 
     fn take_exchanged(&self) -> Vec<Exchanged> {
-        self.comparison.map(|_| self.system.client().take_exchanged()).unwrap_or_default()
+        self.comparison.map(|_| self.dry_run.client().take_exchanged()).unwrap_or_default()
     }
 
     fn check(&self, op: &Op, answered: &Answered) -> anyhow::Result<()> {
-        self.system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
-        anyhow::ensure!(answered.answer == Answer::Ok, "{}", self.system.explain(op, answered));
+        self.dry_run.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
+        anyhow::ensure!(answered.answer == Answer::Ok, "{}", self.dry_run.explain(op, answered));
         Ok(())
     }
 
     fn compare_login(&self, user: &mut User, exchanged: &[Exchanged]) -> anyhow::Result<()> {
-        let Some((name, flow)) = self.custom.client.flows.iter().find(|(_, flow)| flow.is_once) else {
+        let Some((name, flow)) = self.system.client.flows.iter().find(|(_, flow)| flow.is_once) else {
             return Ok(());
         };
         let of_login = exchanged.iter().skip_while(|one| one.name != flow.steps[0].request);

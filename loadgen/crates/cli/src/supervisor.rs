@@ -32,7 +32,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// The signals that ask a program to end. One that obeys has not failed.
 const REQUESTS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
-/// The number of nodes that a custom system can have.
+/// The number of nodes that the user's system can have.
 const MAX_NODES: u8 = 9;
 /// The exit code of a job that cannot be started, as in a shell.
 const NOT_STARTED: u8 = 127;

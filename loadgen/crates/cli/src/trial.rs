@@ -1,4 +1,4 @@
-//! `try`: starts the nodes of a custom system, performs each operation once, and says what is wrong.
+//! `try`: starts the nodes of the user's system, performs each operation once, and says what is wrong.
 
 use std::{cell::RefCell, path::PathBuf, process::ExitCode, time::Duration};
 
@@ -48,14 +48,14 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
     let text = ScenarioText::open(&file)?.with_default_stages();
     let scenario = text.scenario(&changes)?.settle()?;
-    let custom = scenario.cluster.user_system().cloned();
-    let custom = custom.with_context(|| {
+    let system = scenario.cluster.user_system().cloned();
+    let system = system.with_context(|| {
         format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())
     })?;
     let comparison = args
         .recording
         .as_deref()
-        .map(|file| Comparison::new(file, &custom).with_context(|| file.display().to_string()));
+        .map(|file| Comparison::new(file, &system).with_context(|| file.display().to_string()));
     let comparison = comparison.transpose()?;
     let folder = loadgen_run::temporary_folder("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
@@ -65,14 +65,14 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let inventory = loadgen_run::on_this_machine(&options.scenario.cluster, &options.program).await;
         if !inventory.has_project() {
-            super::faults::print(&options, &custom.node, &inventory).await?;
+            super::faults::print(&options, &system.node, &inventory).await?;
         }
         if inventory.can_observe_calls() {
             let changes = [vec![set("node.observe_calls", "true")], changes].concat();
             options.scenario = text.scenario(&changes)?.settle()?;
         }
         anyhow::Ok(tokio::select! {
-            tried = perform(&options, &custom, comparison.as_ref(), inventory, &redaction) => Some(tried),
+            tried = perform(&options, &system, comparison.as_ref(), inventory, &redaction) => Some(tried),
             _ = stops.next() => None,
         })
     })?;
@@ -94,7 +94,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
                     .replace(|c| c != '\n' && veil_types::is_unprintable(c), " "),
             );
             drop(redaction);
-            if !custom.node.is_running() || !matches!(custom.client.driving, Driving::Http(_)) {
+            if !system.node.is_running() || !matches!(system.client.driving, Driving::Http(_)) {
                 console::aside(format_args!(
                     "the files and logs of the nodes are in {}",
                     folder.keep().display()
@@ -107,46 +107,46 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
 
 async fn perform(
     options: &RunOptions,
-    custom: &UserSystem,
+    system: &UserSystem,
     comparison: Option<&Comparison>,
     inventory: Inventory,
     redaction: &Redaction,
 ) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
-    let system = DryRun::start(options, custom).await?;
-    let sent = Sent { start: system.start, requests: RefCell::default() };
+    let dry_run = DryRun::start(options, system).await?;
+    let sent = Sent { start: dry_run.start, requests: RefCell::default() };
     let performed = async {
-        for member in system.cluster.members() {
+        for member in dry_run.cluster.members() {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
         }
-        system.set_up(&mut show).await?;
+        dry_run.set_up(&mut show).await?;
         if inventory.has_project() {
-            let inventory = loadgen_run::with_services(inventory, &*system.cluster).await?;
-            super::faults::print(options, &custom.node, &inventory).await?;
+            let inventory = loadgen_run::with_services(inventory, &*dry_run.cluster).await?;
+            super::faults::print(options, &system.node, &inventory).await?;
         }
-        let node = system.node();
-        if let Some(named) = &custom.client.named {
-            return Player { system: &system, custom, sent: &sent, comparison }.play(named).await;
+        let node = dry_run.node();
+        if let Some(named) = &system.client.named {
+            return Player { dry_run: &dry_run, system, sent: &sent, comparison }.play(named).await;
         }
-        let model = custom.workload.model;
+        let model = system.workload.model;
         let is_used = |op: &Op| {
             let is_in_mix = load
                 .mix
                 .iter()
-                .any(|(kind, weight)| custom.operation_names().of(*kind) == op.f && *weight > 0);
+                .any(|(kind, weight)| system.operation_names().of(*kind) == op.f && *weight > 0);
             is_in_mix || model.probe().is_some_and(|kind| model.function(kind) == op.f)
         };
         let mut has_skipped = false;
         let mut ids = vec![Value::Null];
         let key = standard::probe(model).map_or(Some(0), |read| read.key);
-        for TrialStep { f, argument, answer, result: value } in (ModelSpec::of(model).trial)(&custom.workload)
+        for TrialStep { f, argument, answer, result: value } in (ModelSpec::of(model).trial)(&system.workload)
         {
             let op = Op { f, key, value: argument };
             if !is_used(&op) {
                 has_skipped = true;
                 continue;
             }
-            let mut answered = sent.note(f, system.ask(&op)).await;
+            let mut answered = sent.note(f, dry_run.ask(&op)).await;
             // A message may take a moment to become visible.
             let deadline = Instant::now() + DELIVERY_TIMEOUT;
             let awaits_message = op.f == "dequeue" && value != Some(Value::Null) && !has_skipped;
@@ -156,10 +156,10 @@ async fn perform(
                 && Instant::now() < deadline
             {
                 sleep(DELIVERY_TIMEOUT / 50).await;
-                answered = system.ask(&op).await;
+                answered = dry_run.ask(&op).await;
             }
             show((node, &answered));
-            system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
+            dry_run.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
             // What follows an operation that the mix leaves out depends on it.
             let is_right = has_skipped
                 || (answered.answer == answer && value.as_ref().is_none_or(|value| *value == answered.value));
@@ -169,7 +169,7 @@ async fn perform(
                 } else {
                     ""
                 };
-                anyhow::bail!("{}{hint}", system.explain(&op, &answered));
+                anyhow::bail!("{}{hint}", dry_run.explain(&op, &answered));
             }
             anyhow::ensure!(
                 is_right,
@@ -183,21 +183,21 @@ async fn perform(
                 anyhow::ensure!(
                     !ids.contains(&answered.value),
                     "{}; expected a new ID",
-                    system.explain(&op, &answered)
+                    dry_run.explain(&op, &answered)
                 );
                 ids.push(answered.value);
             }
         }
         Ok(())
     };
-    let (performed, calls) = system.observe(performed).await?;
+    let (performed, calls) = dry_run.observe(performed).await?;
     if let Some(calls) = calls {
         console::print(&redaction.text(&super::calls::list(&calls, &sent.requests.borrow())))?;
     }
     if performed.is_ok() {
-        system.try_rules().await;
+        dry_run.try_rules().await;
     }
-    let properties = system.end().await;
+    let properties = dry_run.end().await;
     performed?;
     show_properties(&properties?)
 }

@@ -1,4 +1,4 @@
-//! Follows the leader of a custom system, by asking each node for its `status`.
+//! Follows the leader of the user's system, by asking each node for its `status`.
 
 use std::{future::ready, pin::pin, sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use tokio::{
 };
 use veil_types::NodeId;
 
-use super::{CustomClient, Op, log_of, note, shown};
+use super::{Op, SystemClient, log_of, note, shown};
 
 /// The pause between questions to a node.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -56,11 +56,11 @@ impl Claims {
 
 impl Leaders {
     /// Begins to ask, with a client that does nothing else. Must be called on a tokio runtime.
-    pub fn follow(client: &Arc<CustomClient>, custom: &UserSystem) -> Self {
+    pub fn follow(client: &Arc<SystemClient>, system: &UserSystem) -> Self {
         let nodes = vec![Default::default(); client.nodes()];
         let (claims, mut asking) =
             (Arc::new(Mutex::new(Claims { nodes, ..Claims::default() })), JoinSet::new());
-        let services = custom.node.source.services().to_vec();
+        let services = system.node.source.services().to_vec();
         for node in 0..client.nodes() {
             asking.spawn(ask(client.clone(), node, services.clone(), claims.clone()));
         }
@@ -91,7 +91,7 @@ impl NodeStates for Leaders {
     }
 }
 
-async fn ask(client: Arc<CustomClient>, node: usize, services: Vec<String>, claims: Arc<Mutex<Claims>>) {
+async fn ask(client: Arc<SystemClient>, node: usize, services: Vec<String>, claims: Arc<Mutex<Claims>>) {
     let status = Op::plain("status");
     let mut last_error = None;
     let mut latency = Duration::ZERO;

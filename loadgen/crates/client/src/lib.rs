@@ -233,7 +233,7 @@ impl ClientOptions {
 }
 
 /// A client of all nodes.
-pub struct CustomClient {
+pub struct SystemClient {
     transport: Transport,
     /// The host and the ports of each node.
     addresses: Vec<Address>,
@@ -270,52 +270,52 @@ impl Defect {
     }
 }
 
-impl CustomClient {
+impl SystemClient {
     /// A client of this number of nodes. Must be called on a tokio runtime.
     ///
     /// # Errors
     /// If a template cannot be filled in, or a file that the client needs cannot be read.
-    pub fn new(custom: &UserSystem, nodes: u32, options: &ClientOptions) -> Result<Self, ClientError> {
+    pub fn new(system: &UserSystem, nodes: u32, options: &ClientOptions) -> Result<Self, ClientError> {
         let of_node = |id: u32| {
             let address =
                 |name: &str| options.routes.get(&format!("n{id}:{name}"))?.parse::<SocketAddr>().ok();
             let all: Vec<_> =
-                custom.node.ports.iter().filter_map(|(name, _)| Some((name, address(name)?))).collect();
+                system.node.ports.iter().filter_map(|(name, _)| Some((name, address(name)?))).collect();
             let host = all.first().map(|(_, address)| address.ip().to_string()).unwrap_or_default();
             let ports = all.into_iter().map(|(name, address)| (name.clone(), address.port())).collect();
             Endpoint { address: (host, ports), tls: None, prefix: String::new() }
         };
-        let endpoints = match custom.node.is_running() {
-            true => custom.endpoints()?,
+        let endpoints = match system.node.is_running() {
+            true => system.endpoints()?,
             false => (1..=nodes).map(of_node).collect(),
         };
         let addresses: Vec<_> = endpoints.iter().map(|endpoint| endpoint.address.clone()).collect();
         let contexts = (0..addresses.len()).map(|index| {
-            let mut context = custom.context(&addresses, index);
+            let mut context = system.context(&addresses, index);
             context["run"] = run_id(&options.folder).into();
             context
         });
         let defect = Defect::default();
-        let timeouts = custom.client.timeouts;
-        let transport = match &custom.client.driving {
+        let timeouts = system.client.timeouts;
+        let transport = match &system.client.driving {
             Driving::Program { command, env, processes, in_flight } => {
                 let size = if options.is_for_load { (*processes, *in_flight) } else { (1, 1) };
                 let start = |(index, context)| {
-                    let mut launch = custom.launch(command, env, &context)?;
+                    let mut launch = system.launch(command, env, &context)?;
                     launch.namespace = options.namespace();
-                    Ok(program::Pool::start(index, launch, size, custom, options, defect.clone()))
+                    Ok(program::Pool::start(index, launch, size, system, options, defect.clone()))
                 };
                 Transport::Programs(contexts.enumerate().map(start).collect::<Result<_, ClientError>>()?)
             }
             Driving::Http(requests) => {
                 let nodes = endpoints.iter().zip(contexts).collect();
-                Transport::Http(Arc::new(http::Http::new(custom, requests, nodes, options, defect.clone())?))
+                Transport::Http(Arc::new(http::Http::new(system, requests, nodes, options, defect.clone())?))
             }
         };
         let folder = options.folder.clone();
         let is_logged = options.is_for_load && matches!(transport, Transport::Programs(_));
-        let writes = is_logged.then(|| WriteLog::open(&folder, custom.secrets())).flatten();
-        Ok(Self { transport, addresses, folder, timeouts, secrets: custom.secrets(), writes, defect })
+        let writes = is_logged.then(|| WriteLog::open(&folder, system.secrets())).flatten();
+        Ok(Self { transport, addresses, folder, timeouts, secrets: system.secrets(), writes, defect })
     }
 
     /// The number of nodes.

@@ -129,13 +129,13 @@ impl Pool {
         node: usize,
         launch: Launch,
         (processes, in_flight): (u32, u32),
-        custom: &UserSystem,
+        system: &UserSystem,
         options: &ClientOptions,
         defect: Defect,
     ) -> Self {
         let room = Arc::new(Semaphore::new(processes as usize * in_flight as usize));
         let pool = Self {
-            log: Log::open(&log_of(&options.folder, node), custom.mask())
+            log: Log::open(&log_of(&options.folder, node), system.mask())
                 .map(Arc::new)
                 .map_err(|error| error.to_string()),
             node,
@@ -145,9 +145,9 @@ impl Pool {
             room,
             processes: Mutex::default(),
             in_flight: in_flight as usize,
-            violations: Arc::new(Violations::new(&options.folder, node, custom.secrets())),
-            start_timeout: custom.client.timeouts.setup,
-            assertions: custom.collects_assertions.then(|| folder_of(&options.folder, node)),
+            violations: Arc::new(Violations::new(&options.folder, node, system.secrets())),
+            start_timeout: system.client.timeouts.setup,
+            assertions: system.collects_assertions.then(|| folder_of(&options.folder, node)),
             start_time: OnceLock::new(),
             warm_up: OnceLock::new(),
         };
@@ -155,7 +155,7 @@ impl Pool {
         pool
     }
 
-    /// See [`CustomClient::warm_up`](super::CustomClient::warm_up).
+    /// See [`SystemClient::warm_up`](super::SystemClient::warm_up).
     pub(super) async fn warm_up(&self, op: &Op, deadline: Instant) {
         let began = Instant::now();
         let sent: Vec<_> = self.processes.lock().iter().map(|process| process.send(op)).collect();

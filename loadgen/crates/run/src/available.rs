@@ -70,7 +70,7 @@ pub async fn with_services(
     crate::search::Members::of(cluster).await.complete(inventory).map_err(DriverError::new)
 }
 
-/// Fits the schedule that chaos has drawn to the members of a custom system.
+/// Fits the schedule that chaos has drawn to the members of the user's system.
 pub(crate) async fn aim_chaos(scenario: &mut Scenario, program: &Path) -> Result<(), RunError> {
     let mut inventory = Inventory::new(&scenario.cluster);
     if inventory.has_project() {

@@ -6,7 +6,7 @@ use std::{env, path::Path, process::Command};
 
 use loadgen_scenario::Scenario;
 
-/// For a custom system, the commit of the repository that has its folder. Otherwise, that of this build.
+/// For the user's system, the commit of the repository that has its folder. Otherwise, that of this build.
 pub(crate) fn of(scenario: &Scenario) -> Option<String> {
     scenario.cluster.folder().map_or_else(of_this_build, of_tree)
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use loadgen_client::{Answered, CustomClient, Op};
+use loadgen_client::{Answered, Op, SystemClient};
 use loadgen_cluster::{Cluster, DriverError};
 use loadgen_record::{calls::CallRecord, properties::Property};
 use loadgen_scenario::UserSystem;
@@ -58,7 +58,7 @@ impl DryRun {
     }
 
     /// The client, for logins and flows.
-    pub fn client(&self) -> &CustomClient {
+    pub fn client(&self) -> &SystemClient {
         &self.system.client
     }
 

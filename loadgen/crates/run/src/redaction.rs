@@ -32,10 +32,10 @@ impl Redaction {
     /// # Errors
     /// If the work folder cannot be created.
     pub fn new(scenario: &Scenario, run: &Path) -> Result<Self, RunError> {
-        let create = |custom: &UserSystem| {
+        let create = |system: &UserSystem| {
             let folder = WorkFolder::create(run)?;
             DirBuilder::new().mode(0o700).create(sdk::root(run))?;
-            custom.mask().register(run);
+            system.mask().register(run);
             Ok(folder)
         };
         let work = scenario.cluster.user_system().map(create).transpose();
@@ -65,26 +65,26 @@ impl Drop for Redaction {
 /// Adds the secrets of a Compose project to those of its run.
 #[derive(Debug)]
 pub(crate) struct SecretDiscovery {
-    custom: Mutex<UserSystem>,
+    system: Mutex<UserSystem>,
     project: ComposeOptions,
     run: PathBuf,
 }
 
 impl SecretDiscovery {
-    pub(crate) fn new(custom: &UserSystem, project: &ComposeOptions, run: &Path) -> Arc<Self> {
-        Self { custom: custom.clone().into(), project: project.clone(), run: run.to_owned() }.into()
+    pub(crate) fn new(system: &UserSystem, project: &ComposeOptions, run: &Path) -> Arc<Self> {
+        Self { system: system.clone().into(), project: project.clone(), run: run.to_owned() }.into()
     }
 
     /// The system, with the secrets that were found.
-    pub(crate) fn custom(&self) -> UserSystem {
-        self.custom.lock().clone()
+    pub(crate) fn system(&self) -> UserSystem {
+        self.system.lock().clone()
     }
 }
 
 impl ConfigListener for SecretDiscovery {
     fn resolved(&self, config: &Value) {
-        let mut custom = self.custom.lock();
-        custom.discover_secrets(&self.project, config);
-        custom.mask().register(&self.run);
+        let mut system = self.system.lock();
+        system.discover_secrets(&self.project, config);
+        system.mask().register(&self.run);
     }
 }

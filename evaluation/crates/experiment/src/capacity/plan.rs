@@ -114,12 +114,12 @@ impl Plan {
 
 /// Whether a checked workload on running nodes would use the same keys in every step, as they were left.
 fn meets_earlier_data(scenario: &Scenario) -> bool {
-    let Some(custom) = scenario.cluster.user_system() else { return false };
+    let Some(system) = scenario.cluster.user_system() else { return false };
     let text = scenario.to_toml();
     let mut placeholders = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let names_run =
         placeholders.any(|code| code.split(|c: char| !c.is_alphanumeric()).any(|word| word == "run"));
-    ModelSpec::of(custom.workload.model).is_checked() && !custom.client.has_setup && !names_run
+    ModelSpec::of(system.workload.model).is_checked() && !system.client.has_setup && !names_run
 }
 
 pub(super) fn number(rate: f64) -> String {

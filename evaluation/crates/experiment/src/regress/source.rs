@@ -142,9 +142,9 @@ impl Versions {
     fn why_same(&self) -> Option<String> {
         // Without a build, nothing of a checkout gets into a running service or an image.
         let is_fixed = |scenario: &Scenario| {
-            scenario.cluster.user_system().is_some_and(|custom| {
-                (custom.node.is_running() || matches!(custom.node.source, node::Source::Image(_)))
-                    && matches!(custom.preparation(), Ok((None, _)))
+            scenario.cluster.user_system().is_some_and(|system| {
+                (system.node.is_running() || matches!(system.node.source, node::Source::Image(_)))
+                    && matches!(system.preparation(), Ok((None, _)))
             })
         };
         match (&self.sources, &self.scenarios) {

@@ -116,7 +116,7 @@ impl Stage {
         self.scratch.path().join(SIDES[side]).join(format!("{}.toml", self.name))
     }
 
-    fn custom(&self, side: usize) -> anyhow::Result<&UserSystem> {
+    fn system(&self, side: usize) -> anyhow::Result<&UserSystem> {
         self.scenarios[side].cluster.user_system().context("there is no [node]")
     }
 
@@ -135,7 +135,7 @@ impl Stage {
         if side == 1 && repository.has_changes_to(commit) {
             self.note("uncommitted changes are not part of the head; `--head .` tests them".to_owned());
         }
-        let original = self.custom(side)?.folder.clone();
+        let original = self.system(side)?.folder.clone();
         let folder: PathBuf = root.join(original.strip_prefix(&repository.root)?).components().collect();
         let mut tables: toml::Table = self.scenarios[side].to_toml().parse()?;
         let node = tables.get_mut("node").and_then(Value::as_table_mut).context("there is no [node]")?;
@@ -178,7 +178,7 @@ impl Stage {
             .collect();
         let compose =
             of_node("compose").into_iter().flat_map(|file| [file.with_file_name(".env"), file]).collect();
-        let folders = [self.custom(0)?.folder.as_path(), self.custom(1)?.folder.as_path(), folder];
+        let folders = [self.system(0)?.folder.as_path(), self.system(1)?.folder.as_path(), folder];
         let trees = Trees::new(folders, &tops, &(&load - &of_node("command")), &compose);
         Ok((!trees.changed.is_empty()).then_some(trees))
     }
@@ -238,7 +238,7 @@ impl Stage {
         }
         // Docker's cache goes by content, so it is right even if a build reads nothing.
         let is_reinstalled =
-            self.installed.is_some() && self.custom(0)?.node.source == node::Source::Commands;
+            self.installed.is_some() && self.system(0)?.node.source == node::Source::Commands;
         let complete = self.evidence.take_if(|sides| sides[0].runs.len() == WATCHED_RUNS);
         match complete.and_then(|sides| evidence::gap(&sides, is_reinstalled)) {
             Some(gap @ Gap::Foreign { .. }) if !self.allow_same => anyhow::bail!("{gap}; {IF_INTENDED}"),
@@ -257,7 +257,7 @@ impl Stage {
     /// Writes the scenario of each side. Other rows would be another load, so a CSV file in which the sides differ is taken
     /// from the scenario's own `folder`.
     fn write_scenarios(&mut self, folder: &Path) -> anyhow::Result<()> {
-        let [base, head] = [self.custom(0)?, self.custom(1)?];
+        let [base, head] = [self.system(0)?, self.system(1)?];
         let mut shared = Vec::new();
         for (name, (file, _)) in &base.client.http.data {
             let [of_base, of_head] = [base, head].map(|side| fs::read(side.folder.join(file)).ok());
@@ -283,7 +283,7 @@ impl Stage {
 
     /// Builds both sides, and finds out whether one build replaces the other.
     fn build(&mut self, interrupts: &Interrupts) -> anyhow::Result<()> {
-        let [base, head] = [self.custom(0)?, self.custom(1)?];
+        let [base, head] = [self.system(0)?, self.system(1)?];
         let commands =
             [base.preparation()?.0, head.preparation()?.0].map(|launch| launch.map(|it| it.commands));
         let is_one_folder = base.folder == head.folder;
@@ -313,13 +313,13 @@ impl Stage {
     }
 
     fn prepare(&mut self, side: usize, interrupts: &Interrupts) -> anyhow::Result<()> {
-        let custom = self.custom(side)?;
-        custom.check_vars()?;
-        let Some(launch) = custom.preparation()?.0 else { return Ok(()) };
+        let system = self.system(side)?;
+        system.check_vars()?;
+        let Some(launch) = system.preparation()?.0 else { return Ok(()) };
         if self.installed.is_none() {
             console::remark(format_args!("building the {}, {}", SIDES[side], self.labels[side]));
         }
-        let secrets = custom.mask();
+        let secrets = system.mask();
         if let Some(trees) = &self.trees
             && self.checkouts[side].is_some()
             && (self.installed.is_none() || self.installs_elsewhere)

@@ -248,8 +248,8 @@ fn every_service_gets_every_fault_and_rare_file_operations_most_crashes() {
 fn nothing_is_tried_that_the_scenario_does_not_promise() {
     let tables = format!("{STORE}\nclient.status = true\nclient.route = 'leader'\nworkload.keys = 3");
     let (runs, _) = play(&tables, "--one-node --time-limit 15m", correct);
-    for custom in runs.iter().flat_map(|run| run.cluster.user_system()) {
-        assert_eq!((custom.client.route, custom.workload.keys), (Route::Leader, 3));
+    for system in runs.iter().flat_map(|run| run.cluster.user_system()) {
+        assert_eq!((system.client.route, system.workload.keys), (Route::Leader, 3));
     }
     assert!(faults(&runs).all(|fault| fault.target.count(3) == 1 && fault.target != Target::Others));
     let kinds = BTreeSet::from_iter(faults(&runs).map(|fault| fault.kind.name()));
@@ -374,11 +374,11 @@ fn options_hold_in_every_run_and_listed_variables_are_drawn() {
         "--time-limit 10m --warmup 7s --rate 30 --mix read=1,write=3 --set workload.keys=5 --set vars.b=9";
     let mut drawn = BTreeSet::new();
     for Scenario { load, faults, cluster, .. } in play(&tables, options, correct).0 {
-        let custom = cluster.user_system().unwrap();
+        let system = cluster.user_system().unwrap();
         assert!(warmup(&load).as_secs() >= 7 && faults.iter().all(|fault| fault.at >= warmup(&load)));
         assert!(load.stages.iter().all(|stage| stage.rate_to == 30.0));
-        assert_eq!((load.mix.values().sum::<u32>(), custom.workload.keys), (4, 5));
-        drawn.insert(["a", "b"].map(|name| custom.vars()[name].as_integer().unwrap()));
+        assert_eq!((load.mix.values().sum::<u32>(), system.workload.keys), (4, 5));
+        drawn.insert(["a", "b"].map(|name| system.vars()[name].as_integer().unwrap()));
     }
     assert_eq!(Vec::from_iter(drawn), [[0, 9], [1, 9], [2, 9]]);
 }

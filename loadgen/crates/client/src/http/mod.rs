@@ -119,21 +119,21 @@ struct Node {
 impl Http {
     /// `nodes` has the address and the placeholders of each node.
     pub(super) fn new(
-        custom: &UserSystem,
+        system: &UserSystem,
         requests: &BTreeMap<&'static str, Request>,
         nodes: Vec<(&Endpoint, Value)>,
         options: &ClientOptions,
         defect: Defect,
     ) -> Result<Self, ClientError> {
-        let settings = &custom.client.http;
-        let flows = &custom.client.flows;
-        let (mut plans, logins) = plan::plans(&custom.secrets(), &custom.client, requests);
+        let settings = &system.client.http;
+        let flows = &system.client.flows;
+        let (mut plans, logins) = plan::plans(&system.secrets(), &system.client, requests);
         for plan in plans.values_mut() {
             let Request { body_file, form, .. } = &plan.request;
             let uploads = form.iter().flat_map(|form| &form.files).map(|(_, upload)| ("files", &upload.file));
             for (key, file) in body_file.iter().map(|file| ("body_file", file)).chain(uploads) {
                 plan.files
-                    .push(payload::shared(&custom.folder.join(file), || read(key, &custom.folder, file))?);
+                    .push(payload::shared(&system.folder.join(file), || read(key, &system.folder, file))?);
             }
         }
         let mut tables = Vec::new();
@@ -147,12 +147,12 @@ impl Http {
             let mut used: Vec<_> = templates.flat_map(|template| template.fields_of(name)).collect();
             used.sort_unstable();
             used.dedup();
-            let rows = Rows::parse(&read("client.data", &custom.folder, file)?, &used);
+            let rows = Rows::parse(&read("client.data", &system.folder, file)?, &used);
             let rows =
-                rows.map_err(|reason| ClientError::file("client.data", &custom.folder.join(file), reason))?;
+                rows.map_err(|reason| ClientError::file("client.data", &system.folder.join(file), reason))?;
             tables.push((name.clone(), rows, *order, AtomicU64::new(0)));
         }
-        let is_checked = ModelSpec::of(custom.workload.model).is_checked();
+        let is_checked = ModelSpec::of(system.workload.model).is_checked();
         let has_users = !is_checked && (!flows.is_empty() || !logins.is_empty());
         let pools = match settings.shares_connections.unwrap_or(!has_users) || !options.is_for_load {
             true => 1,
@@ -169,14 +169,14 @@ impl Http {
             sends_files: plans.values().any(|plan| !plan.files.is_empty()),
         };
         let hosts = nodes.iter().map(|(endpoint, _)| endpoint.address.0.trim_matches(['[', ']']).to_owned());
-        let jars = jars(custom, &plans, hosts.collect())?;
+        let jars = jars(system, &plans, hosts.collect())?;
         let transport = Transport::new(
             settings.clone(),
-            custom.folder.clone(),
+            system.folder.clone(),
             dialer,
             jars,
-            custom.secrets(),
-            !custom.node.is_running(),
+            system.secrets(),
+            !system.node.is_running(),
         );
         let is_constant = |plan: &Plan| {
             let mut varying = OF_THE_REQUEST.into_iter().chain(settings.data.keys().map(String::as_str));
@@ -190,7 +190,7 @@ impl Http {
             let mut node = Node {
                 context,
                 prefix: endpoint.prefix.clone(),
-                violations: Violations::new(&options.folder, index, custom.secrets()),
+                violations: Violations::new(&options.folder, index, system.secrets()),
                 origins: BTreeMap::new(),
                 constant: BTreeMap::new(),
             };
@@ -221,7 +221,7 @@ impl Http {
                     .map_or(1, |cpus| (cpus.get() - 1).clamp(1, MAX_EXAMINERS)),
             ),
             flows: flows.clone(),
-            is_named: custom.client.named.is_some(),
+            is_named: system.client.named.is_some(),
             plans,
             logins,
             sessions: Mutex::default(),
@@ -230,11 +230,11 @@ impl Http {
             logged_in: Mutex::default(),
             transport,
             is_checked,
-            keeps_results: custom.keeps_results(),
+            keeps_results: system.keeps_results(),
             keeps_transcript: !options.is_for_load,
             exchanged: Mutex::default(),
-            writes: options.is_for_load.then(|| WriteLog::open(&options.folder, custom.secrets())).flatten(),
-            secrets: custom.secrets(),
+            writes: options.is_for_load.then(|| WriteLog::open(&options.folder, system.secrets())).flatten(),
+            secrets: system.secrets(),
             defect,
         })
     }
@@ -365,15 +365,15 @@ impl Http {
 
 /// The cookie jars of a scenario whose nodes have these hosts.
 fn jars(
-    custom: &UserSystem,
+    system: &UserSystem,
     plans: &BTreeMap<&'static str, Plan>,
     nodes: Vec<String>,
 ) -> Result<Jars, ClientError> {
     const KEY: &str = "client.cookie_file";
-    let client = &custom.client;
+    let client = &system.client;
     let mut initial = Jar::default();
     if let Some((file, host)) = client.http.cookie_file.as_ref().zip(nodes.first()) {
-        let text = veil_types::text::decode_lines(&read(KEY, &custom.folder, file)?);
+        let text = veil_types::text::decode_lines(&read(KEY, &system.folder, file)?);
         let parsed = text.map_err(|error| error.to_string()).and_then(|text| Jar::parse(&text, host));
         initial = parsed.map_err(|reason| ClientError::file(KEY, file, reason))?;
     }

@@ -75,9 +75,9 @@ fn parse(learned: &Learned) -> (Vec<Database>, Vec<DataRule>) {
         "version = 1\nnode.command = ['n']\nclient.http.order.request = 'POST /'\nload.stages = [{{ for = '1s', rate = 1 }}]\n{}",
         learned.tables
     );
-    let custom =
+    let system =
         loadgen_scenario::Scenario::parse(&text, "a.toml").unwrap().cluster.user_system().unwrap().clone();
-    (custom.databases, custom.data_rules)
+    (system.databases, system.data_rules)
 }
 
 async fn begin(site: &Site, learned: &Learned) -> Checker {

@@ -156,7 +156,7 @@ async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<
             }
         }
     } else {
-        folder = std::path::absolute(site.custom.folder.join(folder)).map_err(DriverError::new)?;
+        folder = std::path::absolute(site.system.folder.join(folder)).map_err(DriverError::new)?;
         let paths = executables(&folder, true)
             .map_err(|error| DriverError::new(format!("workload.folder: {}: {error}", folder.display())))?;
         files.extend(paths.into_iter().map(|path| (path, None)));

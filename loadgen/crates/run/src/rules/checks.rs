@@ -27,7 +27,7 @@ pub(super) struct Checker {
 impl Checker {
     pub(super) fn new(check: &Check, site: &Site) -> Result<Self, DriverError> {
         // In a container, the addresses that clients use may be wrong.
-        let inherited: &[_] = match (&site.custom.commands, &site.custom.client.driving) {
+        let inherited: &[_] = match (&site.system.commands, &site.system.client.driving) {
             _ if check.service.is_some() => &[],
             (Some(Commands { env, .. }), _) | (_, Driving::Program { env, .. }) => env,
             _ => &[],
@@ -121,7 +121,7 @@ impl Checker {
     async fn execute(&self, runner: &Runner, kill: &Signal) -> (Execution, String) {
         let mut input = Vec::new();
         if self.check.reads_history {
-            let (run, names) = (runner.site.folder.clone(), runner.site.custom.operation_names());
+            let (run, names) = (runner.site.folder.clone(), runner.site.system.operation_names());
             input = blocking(move || history::json_lines(history::records(&run), names)).await;
         }
         let (mut execution, printed) = runner.run(&self.job, &input, self.check.timeout, kill).await;

@@ -51,7 +51,7 @@ impl Access for Databases<'_> {
 
     fn path(&self, database: &Database, file: &Template) -> Result<PathBuf, DriverError> {
         let path = PathBuf::from(file.render(&self.runner.site.context()).map_err(DriverError::new)?);
-        Ok(if database.service.is_some() { path } else { self.runner.site.custom.folder.join(path) })
+        Ok(if database.service.is_some() { path } else { self.runner.site.system.folder.join(path) })
     }
 
     fn run<'a>(
@@ -95,21 +95,21 @@ fn key(rule: &str) -> Key<'_> {
 
 impl Data {
     pub(super) fn new(runner: &Runner, search: Option<&Arc<dyn Search>>) -> Result<Self, DriverError> {
-        let (custom, folder) = (&runner.site.custom, sdk::root(&runner.site.folder));
-        for database in &custom.databases {
+        let (system, folder) = (&runner.site.system, sdk::root(&runner.site.folder));
+        for database in &system.databases {
             runner.site.host(&format!("database.{}.service", database.label), database.service.as_ref())?;
         }
         if let Some(search) = search.filter(|search| search.learns()) {
             let learner =
-                Learner::new(&custom.databases, !custom.shares_data(), &folder).map_err(DriverError::new)?;
+                Learner::new(&system.databases, !system.shares_data(), &folder).map_err(DriverError::new)?;
             return Ok(Self::Learning(Some(learner).into(), search.clone()));
         }
-        if custom.data_rules.is_empty() {
+        if system.data_rules.is_empty() {
             return Ok(Self::Unused);
         }
-        custom.data_rules.iter().for_each(|rule| _ = runner.ledger().entry(key(&rule.name)));
+        system.data_rules.iter().for_each(|rule| _ = runner.ledger().entry(key(&rule.name)));
         Ok(Self::Checking(
-            Checker::new(&custom.databases, &custom.data_rules, &folder).map_err(DriverError::new)?.into(),
+            Checker::new(&system.databases, &system.data_rules, &folder).map_err(DriverError::new)?.into(),
         ))
     }
 
@@ -117,7 +117,7 @@ impl Data {
     pub(super) async fn begin(&self, runner: &Runner, stop: &Signal) -> Result<(), DriverError> {
         let _step = (!matches!(self, Self::Unused)).then(|| Step::begin("reading the databases"));
         let databases = Databases { runner, stop, timeout: READ_TIMEOUT };
-        let (began, limit) = (Instant::now(), runner.site.custom.client.timeouts.setup / 2);
+        let (began, limit) = (Instant::now(), runner.site.system.client.timeouts.setup / 2);
         loop {
             let result = match self {
                 Self::Unused => Ok(()),
@@ -164,7 +164,7 @@ impl Data {
         let (mut checker, databases) =
             (checker.lock().await, Databases { runner, stop, timeout: CHECK_TIMEOUT });
         let (rules, zero_s) =
-            (&runner.site.custom.data_rules, (checker.start() - runner.collector.epoch).as_secs_f64());
+            (&runner.site.system.data_rules, (checker.start() - runner.collector.epoch).as_secs_f64());
         let mut report = |Violation { rule, harm, follows, at_s, detail }| {
             runner.ledger().fail_rule(key(&rule), zero_s + at_s, harm, follows, &detail);
         };

@@ -67,11 +67,11 @@ impl Rules {
         seed: u64,
         search: Option<&Arc<dyn Search>>,
     ) -> Result<Self, DriverError> {
-        let secrets = site.custom.secrets().with_inherited();
+        let secrets = site.system.secrets().with_inherited();
         let collector = Collector::start(sdk::root(&site.folder), Ledger::new(secrets.clone()))
             .map_err(DriverError::new)?;
         let mut names = Vec::from_iter(site.hosts().into_iter().map(|host| (host.id, host.label)));
-        if names.is_empty() && !site.custom.node.is_running() {
+        if names.is_empty() && !site.system.node.is_running() {
             names.extend(site.cluster.members().iter().map(|member| (member.id, process_name(member.id))));
         }
         let mut members = Vec::new();
@@ -81,7 +81,7 @@ impl Rules {
             members.push(origin);
         }
         let checks = site
-            .custom
+            .system
             .checks
             .iter()
             .map(|check| Checker::new(check, &site))
@@ -90,7 +90,7 @@ impl Rules {
         for check in &checks {
             runner.ledger().entry(check.key());
         }
-        let schedule = match &runner.site.custom.commands {
+        let schedule = match &runner.site.system.commands {
             Some(settings) => Some(Schedule::new(settings, &runner, seed).await?),
             None => None,
         };
@@ -143,7 +143,7 @@ impl Rules {
     /// Runs what follows the last heal.
     pub(crate) async fn conclude(&self, had_faults: bool, stop: &Signal) {
         if !*stop.borrow() {
-            self.conclude_within(self.runner.site.custom.client.timeouts.convergence, had_faults, stop).await;
+            self.conclude_within(self.runner.site.system.client.timeouts.convergence, had_faults, stop).await;
         }
     }
 
@@ -163,7 +163,7 @@ impl Rules {
         if let Some(schedule) = &self.schedule {
             schedule.try_each(&self.runner).await;
         }
-        let limit = self.runner.site.custom.client.timeouts.convergence.min(TRIAL_CONVERGENCE);
+        let limit = self.runner.site.system.client.timeouts.convergence.min(TRIAL_CONVERGENCE);
         self.conclude_within(limit, false, &watch::channel(false).1).await;
     }
 
@@ -184,7 +184,7 @@ impl Rules {
         ledger.shift((start - self.runner.collector.epoch).as_secs_f64());
         Seen {
             ledger,
-            custom: self.runner.site.custom.clone(),
+            system: self.runner.site.system.clone(),
             commands: self.schedule.as_ref().map(|schedule| schedule.commands.clone()).unwrap_or_default(),
             members: self.members.clone(),
             end_s: start.elapsed().as_secs_f64(),
@@ -195,7 +195,7 @@ impl Rules {
 /// What was seen while the system ran.
 pub(crate) struct Seen {
     ledger: Ledger,
-    custom: UserSystem,
+    system: UserSystem,
     commands: Vec<Command>,
     members: Vec<Origin>,
     end_s: f64,
@@ -209,14 +209,14 @@ impl Seen {
         faults: &[Hit],
         started: SystemTime,
     ) -> (Properties, Vec<Excused>) {
-        let Self { mut ledger, custom, commands, members, end_s } = self;
+        let Self { mut ledger, system, commands, members, end_s } = self;
 
-        if let Some(settings) = &custom.commands {
+        if let Some(settings) = &system.commands {
             exits::record(&mut ledger, &commands, faults, settings.recovery);
         }
-        logs::Search { settings: &custom.logs, faults, started, end_s }.run(&mut ledger, run, &members);
-        let answers = std::cell::LazyCell::new(|| history::answers(records(run), custom.operation_names()));
-        for name in custom.judged_operations() {
+        logs::Search { settings: &system.logs, faults, started, end_s }.run(&mut ledger, run, &members);
+        let answers = std::cell::LazyCell::new(|| history::answers(records(run), system.operation_names()));
+        for name in system.judged_operations() {
             ledger.entry((Source::Response, name, Modality::Always)).passes =
                 answers.get(name).copied().unwrap_or(0);
         }

@@ -86,7 +86,7 @@ pub(super) struct Job {
 
 /// A running system, as far as commands need to know it.
 pub(crate) struct Site {
-    pub(crate) custom: UserSystem,
+    pub(crate) system: UserSystem,
     pub(crate) cluster: Arc<dyn Cluster>,
     /// The placeholders of each node.
     pub(crate) nodes: Vec<Value>,
@@ -125,8 +125,8 @@ impl Site {
     /// The placeholders: those of the first node, or of the leader if the load goes there.
     pub(super) fn context(&self) -> Value {
         let leader = self.leaders.as_ref().map(|leaders| leaders.leader().unwrap_or_default());
-        let node = leader.filter(|_| self.custom.client.route == Route::Leader).unwrap_or_default();
-        let mut context = self.custom.action_context(&self.nodes, node, leader);
+        let node = leader.filter(|_| self.system.client.route == Route::Leader).unwrap_or_default();
+        let mut context = self.system.action_context(&self.nodes, node, leader);
         context["run"] = loadgen_client::run_id(&self.folder.join("nodes")).into();
         context
     }
@@ -134,7 +134,7 @@ impl Site {
     /// Fills in the templates of a job.
     pub(super) fn launch(&self, job: &Job) -> Result<Launch, DriverError> {
         let context = self.context();
-        let folder = job.host.is_none().then_some(&*self.custom.folder);
+        let folder = job.host.is_none().then_some(&*self.system.folder);
         let words = match &job.program {
             Program::Words(words) => render_command(words, &context, folder).map_err(DriverError::new)?,
             Program::File(path) => vec![path.to_string_lossy().into_owned()],
@@ -142,7 +142,7 @@ impl Site {
         if words.is_empty() {
             return Err(DriverError::new(format!("the command of {} is empty", job.name)));
         }
-        let launch = self.custom.launch(&[], &job.env, &context).map_err(DriverError::new)?;
+        let launch = self.system.launch(&[], &job.env, &context).map_err(DriverError::new)?;
         Ok(Launch { commands: vec![words], namespace: self.namespace.clone(), is_job: true, ..launch })
     }
 }
@@ -305,7 +305,7 @@ impl Runner {
     /// Creates the folder for the assertions of an execution, unless these are not collected.
     async fn open(&self, job: &Job, folder: PathBuf) -> io::Result<bool> {
         let (collector, is_inside) = (self.collector.clone(), job.host.is_some());
-        if !self.site.custom.collects_assertions || (is_inside && !folder.parent().is_some_and(Path::is_dir))
+        if !self.site.system.collects_assertions || (is_inside && !folder.parent().is_some_and(Path::is_dir))
         {
             return Ok(false);
         }

@@ -42,7 +42,7 @@ impl Schedule {
             runner.site.launch(job)?;
             let is_cut_off =
                 job.host.as_ref().is_some_and(|host| !runner.collector.root.join(&host.label).is_dir());
-            if is_cut_off && runner.site.custom.collects_assertions {
+            if is_cut_off && runner.site.system.collects_assertions {
                 return Err(DriverError::new(
                     "the Docker engine does not share this machine's files, so assertions would be lost; run on its \
                      machine, or set workload.assertions = false",
@@ -66,7 +66,7 @@ impl Schedule {
                 return Err(DriverError::new(format!("workload.setup has failed: {}", describe(&execution))));
             }
         }
-        let (began, limit) = (Instant::now(), runner.site.custom.client.timeouts.setup);
+        let (began, limit) = (Instant::now(), runner.site.system.client.timeouts.setup);
         let step = self.settings.waits_for_setup.then(|| Step::begin("waiting for setup_complete"));
         while self.settings.waits_for_setup && !runner.ledger().is_set_up {
             if began.elapsed() > limit {
@@ -200,7 +200,7 @@ impl Schedule {
             Some(Ending::Stopped | Ending::TimedOut) if longest_s.is_some() => {}
             _ => return,
         }
-        let convergence = runner.site.custom.client.timeouts.convergence;
+        let convergence = runner.site.system.client.timeouts.convergence;
         let limit =
             convergence.max(self.settings.grace) + Duration::from_secs_f64(2.0 * longest_s.unwrap_or(0.0));
         let key = (Source::Command, &*command.job.name, Modality::Eventually);

@@ -45,7 +45,7 @@ impl Rules {
         ledger.executions.clone_from(&self.runner.ledger().executions);
         ledger.shift((start - self.runner.collector.epoch).as_secs_f64());
         let commands = self.schedule.as_ref().map(|one| (one.commands.clone(), one.settings.recovery));
-        let (settings, run) = (self.runner.site.custom.logs.clone(), self.runner.site.folder.clone());
+        let (settings, run) = (self.runner.site.system.logs.clone(), self.runner.site.folder.clone());
         let (members, elapsed) = (self.members.clone(), start.elapsed());
         blocking(move || {
             if let Some((commands, recovery)) = commands {
@@ -114,7 +114,7 @@ impl Rules {
         let mut commands = self.schedule.iter().flat_map(|schedule| &schedule.commands);
         commands.any(|one| one.role == Role::Eventually)
             || (self.round().is_none()
-                && (!self.runner.site.custom.data_rules.is_empty()
+                && (!self.runner.site.system.data_rules.is_empty()
                     || self.checks.iter().any(|check| check.key().2 == Modality::Eventually)))
     }
 

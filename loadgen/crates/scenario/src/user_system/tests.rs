@@ -62,7 +62,7 @@ fn an_unknown_placeholder_is_named_with_those_that_exist() {
 }
 
 #[test]
-fn a_custom_scenario_is_read_back_as_it_was_written() {
+fn the_scenario_of_a_users_system_is_read_back_as_it_was_written() {
     let scenario = Scenario::parse(SCENARIO, "s").unwrap();
     assert_eq!(scenario.pass.history, [HistoryCheck::Consistency]);
     assert_eq!(Scenario::parse(&scenario.to_toml(), "s").unwrap(), scenario);

@@ -1,4 +1,4 @@
-//! Sends the operations of a standard workload to a custom system.
+//! Sends the operations of a standard workload to the user's system.
 
 use std::{
     path::{Path, PathBuf},
@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use loadgen_client::{Answered, ClientOptions, CustomClient, FlowRun, Leaders, Op, Turn};
+use loadgen_client::{Answered, ClientOptions, FlowRun, Leaders, Op, SystemClient, Turn};
 use loadgen_record::{Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic};
 use loadgen_scenario::{
     Load, OperationId, UserSystem,
@@ -29,9 +29,9 @@ use super::{
 };
 use crate::{Done, Scheduled, standard};
 
-/// The clients of a custom system in one generator.
+/// The clients of the user's system in one generator.
 pub(super) struct Clients {
-    client: CustomClient,
+    client: SystemClient,
     workload: Workload,
     named: NamedRequests,
     route: Route,
@@ -85,7 +85,7 @@ impl Prepared {
 impl Clients {
     /// Starts the clients, and waits until they know where to send. `out` is the folder of the generator.
     pub(super) async fn connect(
-        custom: &UserSystem,
+        system: &UserSystem,
         load: &Load,
         task: &Task,
         out: &Path,
@@ -100,21 +100,21 @@ impl Clients {
             let (program, folder, routes) = (program.clone(), run.join("nodes"), task.routes.clone());
             let options =
                 ClientOptions { program, folder, routes, timeout: load.timeout, is_for_load, generator };
-            CustomClient::new(custom, task.nodes.len() as u32, &options)
+            SystemClient::new(system, task.nodes.len() as u32, &options)
                 .map_err(|error| failed(error.to_string()))
         };
-        let (client, route) = (connect(true)?, custom.client.route);
+        let (client, route) = (connect(true)?, system.client.route);
         let leaders = match route {
-            Route::Leader => Some(Leaders::follow(&Arc::new(connect(false)?), custom)),
+            Route::Leader => Some(Leaders::follow(&Arc::new(connect(false)?), system)),
             Route::Any | Route::Fixed => None,
         };
-        let timeout = custom.client.timeouts.setup;
+        let timeout = system.client.timeouts.setup;
         let late =
             |what| failed(format!("{what} after {timeout:?}; raise client.timeouts.setup to wait longer"));
         // A named request may change something, and would not be counted.
-        if custom.client.named.is_some() {
+        if system.client.named.is_some() {
             client.connect().await.map_err(failed)?;
-        } else if !client.warm_up(&standard::warm_up(custom.workload.model, load)).await {
+        } else if !client.warm_up(&standard::warm_up(system.workload.model, load)).await {
             return Err(late("its first operation has no answer").into());
         }
         let deadline = Instant::now() + timeout;
@@ -127,10 +127,10 @@ impl Clients {
         let leader = leaders.as_ref().and_then(Leaders::leader);
         let logins = users().map(|user| (user, leader.unwrap_or(user as usize % client.nodes())));
         client.log_in(logins).await.map_err(|reason| SetUpError::NotDone { kind: "login", reason })?;
-        if let (Some(_), Some(user)) = (&custom.client.named, users().next()) {
+        if let (Some(_), Some(user)) = (&system.client.named, users().next()) {
             client.check(user, &Op { key: Some(0), value: 0.into(), ..Op::plain("") }).map_err(failed)?;
         }
-        let Workload { model, keys, .. } = custom.workload;
+        let Workload { model, keys, .. } = system.workload;
         let spec = ModelSpec::of(model);
         let steering = spec.has_linearizable_keys.then(|| Mutex::new(Steering::new(keys)));
         let thins_reads = spec.reads_all_elements
@@ -141,12 +141,12 @@ impl Clients {
             feedback,
             run: run.to_owned(),
             assigned: Mutex::default(),
-            named: custom.client.named.clone().unwrap_or_default(),
+            named: system.client.named.clone().unwrap_or_default(),
             steering,
             thins_reads,
-            keeps_results: custom.keeps_results(),
+            keeps_results: system.keeps_results(),
             client,
-            workload: custom.workload,
+            workload: system.workload,
             route,
             leaders,
         })
@@ -262,7 +262,7 @@ impl Clients {
         }
     }
 
-    /// See [`CustomClient::defect`].
+    /// See [`SystemClient::defect`].
     pub(super) fn defect(&self) -> watch::Receiver<Option<String>> {
         self.client.defect()
     }

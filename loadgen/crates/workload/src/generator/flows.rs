@@ -48,16 +48,16 @@ pub(super) struct Times {
 
 impl Flows {
     pub(super) fn new(
-        custom: &UserSystem,
+        system: &UserSystem,
         idle: Option<VecDeque<u32>>,
         part: Part,
         recorders: [Recorder; 2],
         times: Times,
     ) -> Self {
-        let names = custom.operation_names();
-        let loads = custom.flow_loads().into_iter();
+        let names = system.operation_names();
+        let loads = system.flow_loads().into_iter();
         let all = BTreeMap::from_iter(
-            loads.map(|(id, load)| (id, (custom.client.flows[names.of(id)].clone(), load.steps))),
+            loads.map(|(id, load)| (id, (system.client.flows[names.of(id)].clone(), load.steps))),
         );
         Self {
             all,

@@ -85,7 +85,7 @@ pub enum GenerateError {
     /// The load cannot begin.
     #[error(transparent)]
     SetUp(#[from] SetUpError),
-    /// The client of a custom system has given an answer that cannot be understood.
+    /// The client of the user's system has given an answer that cannot be understood.
     #[error("{0}")]
     Defect(String),
     /// The start is on another clock.

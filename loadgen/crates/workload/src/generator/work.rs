@@ -75,9 +75,9 @@ pub(super) async fn generate(
     let drain_timeout = scenario.cluster.convergence().unwrap_or(Load::MIN_SETTLE_TIMEOUT);
     let mut with_flows = None;
     let (users, operations, before) = match scenario.cluster.system {
-        System::User(custom) => {
-            let clients = Clients::connect(&custom, &load, &task, &out, feedback.clone()).await?;
-            with_flows = (!load.flows.is_empty()).then_some(custom);
+        System::User(system) => {
+            let clients = Clients::connect(&system, &load, &task, &out, feedback.clone()).await?;
+            with_flows = (!load.flows.is_empty()).then_some(system);
             (Users::Standard(clients), Operations::standard(&load, scenario.seed, part), Vec::new())
         }
         System::Veil(_) => register(task, scenario, None, transport).await?,
@@ -97,7 +97,7 @@ pub(super) async fn generate(
     let (recorder, writing) =
         Recorder::create(&out.join(file::HISTORY), load.clone(), names, latencies, before, counters)?;
     let (mut flows, mut writing_flows) = (None, Vec::new());
-    if let Some(custom) = with_flows {
+    if let Some(system) = with_flows {
         let mut create = |name| {
             let (recorder, writing) =
                 Recorder::create(&out.join(name), load.clone(), names, None, Vec::new, Arc::default())?;
@@ -110,7 +110,7 @@ pub(super) async fn generate(
         let last_step = last_answer - load.timeout.min(drain_timeout / 2);
         let times = Times { start, end, timeout: load.timeout, last_step, last_answer };
         let idle = (load.arrival != Arrival::Closed).then(|| part.users(load.clients).collect());
-        flows = Some(Arc::new(Flows::new(&custom, idle, part, recorders, times)));
+        flows = Some(Arc::new(Flows::new(&system, idle, part, recorders, times)));
     }
     let timer = Timer::new().map_err(GenerateError::Timer)?;
     let defect = match &users {
@@ -328,7 +328,7 @@ impl Generator {
         let deadline = (due + load.timeout).min(self.end() + self.drain_timeout);
         let (kind, done) = match &**users {
             Users::Directory(target, state) => {
-                let built_in = planned.built_in().expect("only a custom system has operations of its own");
+                let built_in = planned.built_in().expect("only a system system has operations of its own");
                 let operation = AnyOperation::prepare(built_in, state);
                 let call = operation.call();
                 // The steps of a story are recorded as separate operations.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use loadgen_client::{CustomClient, Op};
+use loadgen_client::{Op, SystemClient};
 use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use loadgen_scenario::{OperationKind, client::Timeouts, workload::Answer};
 use tokio::time::{Instant, sleep};
@@ -58,8 +58,8 @@ impl Backlog {
 impl StartedUserSystem {
     /// Dequeues until all nodes stay empty. A broker may hold a message back before it delivers it again, so missing ones
     /// are awaited for the convergence timeout.
-    pub(super) async fn drain(&self, client: &CustomClient) -> Vec<Read> {
-        let Timeouts { final_read, convergence, .. } = self.custom.client.timeouts;
+    pub(super) async fn drain(&self, client: &SystemClient) -> Vec<Read> {
+        let Timeouts { final_read, convergence, .. } = self.system.client.timeouts;
         let Backlog { messages, unknown } = Backlog::of(crate::rules::records(&self.folder));
         let missing = RefCell::new(messages);
         let consume = async |node: usize| {

@@ -1,4 +1,4 @@
-//! Reads a custom system after the last heal, to see what it has lost, and whether every node is back.
+//! Reads the user's system after the last heal, to see what it has lost, and whether every node is back.
 
 use std::{
     cell::Cell,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, future::join_all, stream};
-use loadgen_client::{Answered, ClientOptions, CustomClient, Op};
+use loadgen_client::{Answered, ClientOptions, Op, SystemClient};
 use loadgen_cluster::DriverError;
 use loadgen_record::{
     Call, HistoryRecord, HistoryWriter, RecordError, file,
@@ -46,7 +46,7 @@ pub(super) struct Read {
 }
 
 impl Read {
-    pub async fn ask(client: &CustomClient, node: usize, op: Op, timeout: Duration) -> Self {
+    pub async fn ask(client: &SystemClient, node: usize, op: Op, timeout: Duration) -> Self {
         let sent = Instant::now();
         let answered = client.ask(node, &op, sent + timeout).await;
         Self { node, op, sent, done: Instant::now(), answered }
@@ -105,7 +105,7 @@ impl StartedUserSystem {
 
     /// Reads and records. `start` is when the first stage began.
     pub(super) async fn read_finally(&self, start: Instant) -> Result<(), DriverError> {
-        let model = self.custom.workload.model;
+        let model = self.system.workload.model;
         // Connections from before the faults may lead to a node that has been deposed.
         let options = ClientOptions {
             timeout: FIRST_ATTEMPT,
@@ -113,7 +113,7 @@ impl StartedUserSystem {
                 || (model.reading().is_some() && !model.has_one_object()),
             ..self.options.clone()
         };
-        let client = CustomClient::new(&self.custom, self.client.nodes() as u32, &options)
+        let client = SystemClient::new(&self.system, self.client.nodes() as u32, &options)
             .map_err(DriverError::new)?;
         if self.spec().ending == Ending::Drain {
             self.record(OperationKind::Get, start, self.drain(&client).await).map_err(DriverError::new)?;
@@ -133,9 +133,9 @@ impl StartedUserSystem {
     }
 
     /// Repeats the reads until all nodes are back and agree, or have made no progress for the convergence timeout.
-    async fn converge(&self, client: &CustomClient, ops: &[Op]) -> Survey {
-        let Timeouts { final_read, convergence, .. } = self.custom.client.timeouts;
-        let model = self.custom.workload.model;
+    async fn converge(&self, client: &SystemClient, ops: &[Op]) -> Survey {
+        let Timeouts { final_read, convergence, .. } = self.system.client.timeouts;
+        let model = self.system.workload.model;
         let nodes = client.nodes();
         let first_attempt =
             if nodes == 1 { final_read } else { (convergence / 2).clamp(STABLE, FIRST_ATTEMPT) };
@@ -194,12 +194,12 @@ impl StartedUserSystem {
     /// Asks each running node for what is open, or for everything, until its first error. Returns whether a value is new.
     async fn read_round(
         &self,
-        client: &CustomClient,
+        client: &SystemClient,
         ops: &[Op],
         survey: &mut Survey,
         repeats: bool,
     ) -> bool {
-        let model = self.custom.workload.model;
+        let model = self.system.workload.model;
         let has_state = model.reading().is_some();
         // A probe may be declined.
         let is_answer = |read: &Read| {
@@ -255,7 +255,7 @@ impl StartedUserSystem {
             }
         }
         let Some((_, client)) = &self.leaders else { return down };
-        let timeout = self.custom.client.timeouts.status;
+        let timeout = self.system.client.timeouts.status;
         let statuses =
             followers.into_iter().map(|node| Read::ask(client, node, Op::plain("status"), timeout));
         let statuses = join_all(statuses).await;
@@ -277,8 +277,8 @@ impl StartedUserSystem {
 
     /// Notes the nodes that are not back. Returns the reads for the checker.
     fn conclude(&self, survey: Survey) -> Vec<Read> {
-        let Timeouts { final_read, convergence, .. } = self.custom.client.timeouts;
-        let has_one_object = self.custom.workload.model.has_one_object();
+        let Timeouts { final_read, convergence, .. } = self.system.client.timeouts;
+        let has_one_object = self.system.workload.model.has_one_object();
         let has_answers = survey.reads().next().is_some();
         let Survey { mut objects, mut failures, timeout } = survey;
         // An earlier answer counts, unless it differs: the node may have been catching up.

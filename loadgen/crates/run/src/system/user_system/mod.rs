@@ -17,7 +17,7 @@ use std::{
 };
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_client::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
+use loadgen_client::{Answered, ClientOptions, Leaders, Op, SystemClient, log_of, shown};
 use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem, statuses};
 use loadgen_scenario::{
@@ -48,14 +48,14 @@ pub(crate) type Witness<'a> = &'a mut dyn FnMut((usize, &Answered));
 /// A user's system whose nodes are ready.
 pub(crate) struct StartedUserSystem {
     nodes: Nodes,
-    custom: UserSystem,
+    system: UserSystem,
     pub(crate) rules: Rules,
     /// The run directory.
     folder: PathBuf,
-    pub(crate) client: CustomClient,
+    pub(crate) client: SystemClient,
     options: ClientOptions,
     /// Who leads, and the client that asks.
-    leaders: Option<(Arc<Leaders>, Arc<CustomClient>)>,
+    leaders: Option<(Arc<Leaders>, Arc<SystemClient>)>,
     /// How long the nodes took to serve after they were ready.
     set_up_time: OnceLock<Duration>,
     /// When the first stage began.
@@ -72,14 +72,14 @@ pub(crate) struct StartedUserSystem {
 
 impl StartedUserSystem {
     fn spec(&self) -> &'static ModelSpec {
-        ModelSpec::of(self.custom.workload.model)
+        ModelSpec::of(self.system.workload.model)
     }
 
     /// Sends `setup`, and waits until there is a leader, and each node that will be asked has the initial state.
     pub(crate) async fn set_up_with(&self, witness: Witness<'_>) -> Result<(), DriverError> {
-        let workload = &self.custom.workload;
+        let workload = &self.system.workload;
         let all: Vec<_> = (0..self.client.nodes()).collect();
-        if self.custom.client.has_setup {
+        if self.system.client.has_setup {
             self.until(&all, &standard::setup(workload), witness, |_| true).await?;
         }
         if let Some((leaders, _)) = &self.leaders {
@@ -95,7 +95,7 @@ impl StartedUserSystem {
                 |value: &Value| self.spec().setup.is_none() || standard::is_initial(workload, value);
             let value = self.until(&[node], &read, witness, is_there).await?;
             if !standard::is_initial(workload, &value) {
-                let is_running = self.custom.node.is_running();
+                let is_running = self.system.node.is_running();
                 let hint =
                     if is_running { ". With {{ run }} in its keys, each run has new ones" } else { "" };
                 return Err(DriverError::new(format!(
@@ -112,7 +112,7 @@ impl StartedUserSystem {
 
     /// The indexes of the nodes to which the load goes now.
     pub(crate) fn asked(&self) -> Vec<usize> {
-        match (&self.leaders, self.custom.client.route) {
+        match (&self.leaders, self.system.client.route) {
             (Some((leaders, _)), Route::Leader) => leaders.leader().into_iter().collect(),
             _ => (0..self.client.nodes()).collect(),
         }
@@ -120,7 +120,7 @@ impl StartedUserSystem {
 
     /// Asks the node with this index once. If it hangs, half of the set-up timeout is left for another attempt.
     pub(crate) async fn ask(&self, node: usize, op: &Op) -> Answered {
-        let limit = self.custom.client.timeouts.setup / 2;
+        let limit = self.system.client.timeouts.setup / 2;
         let mut asking = std::pin::pin!(self.client.ask(node, op, Instant::now() + limit));
         if let Ok(answered) = tokio::time::timeout(NOTICE_DELAY, &mut asking).await {
             return answered;
@@ -151,7 +151,7 @@ impl StartedUserSystem {
         witness: Witness<'_>,
         is_good: impl Fn(&Value) -> bool,
     ) -> Result<Value, DriverError> {
-        let timeouts = self.custom.client.timeouts;
+        let timeouts = self.system.client.timeouts;
         let began = Instant::now();
         let mut crashes = 0;
         let mut has_notified = false;
@@ -199,7 +199,7 @@ impl StartedUserSystem {
                 continue;
             };
             witness((node, &answered));
-            return result.map_err(|why| self.custom.egress().explain(DriverError::new(why)));
+            return result.map_err(|why| self.system.egress().explain(DriverError::new(why)));
         }
         Err(DriverError::new("there is no node to ask"))
     }
@@ -214,14 +214,14 @@ impl StartedUserSystem {
             (Answer::Ok, _) if self.spec().setup.is_some() => format!(
                 "it has returned `{}`; expected the accounts of `setup`, such as {}",
                 shown(&answered.value.to_string()),
-                shown(&standard::setup(&self.custom.workload).value.to_string())
+                shown(&standard::setup(&self.system.workload).value.to_string())
             ),
             (Answer::Ok, _) => format!("it has returned `{}`", shown(&answered.value.to_string())),
             _ => {
                 let hint = answered
                     .status
                     .and_then(statuses::addressing_hint)
-                    .filter(|_| self.custom.client.named.is_some());
+                    .filter(|_| self.system.client.named.is_some());
                 let hint = hint.or(answered.is_silent.then_some("does the client flush each line?"));
                 let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
                 format!("{}{hint}", answered.error.as_deref().unwrap_or("it has failed"))
@@ -237,7 +237,7 @@ fn last_lines(log: &Path) -> String {
 
 impl SystemUnderTest for StartedUserSystem {
     fn for_generators(&self, mut scenario: Scenario) -> Scenario {
-        scenario.cluster.system = System::User(Box::new(self.custom.clone()));
+        scenario.cluster.system = System::User(Box::new(self.system.clone()));
         scenario
     }
 
@@ -249,7 +249,7 @@ impl SystemUnderTest for StartedUserSystem {
         Box::pin(async move {
             let began = Instant::now();
             self.set_up_with(&mut |_| {}).await?;
-            self.set_up_time.get_or_init(|| began.elapsed().min(self.custom.client.timeouts.setup));
+            self.set_up_time.get_or_init(|| began.elapsed().min(self.system.client.timeouts.setup));
             self.probe_nodes().await;
             Ok(())
         })

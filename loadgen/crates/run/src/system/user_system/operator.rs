@@ -36,9 +36,9 @@ const WRAPPER: [&str; 4] = ["/bin/sh", "-c", r#"(exec "$@") >&2; echo $?"#, "sh"
 const MAX_OUTPUT: usize = 300;
 const LEADER_POLL: Duration = Duration::from_millis(50);
 
-/// The operator of a custom system. It only knows where the nodes are, not who has started them.
+/// The operator of the user's system. It only knows where the nodes are, not who has started them.
 pub(super) struct CommandOperator {
-    pub(super) custom: UserSystem,
+    pub(super) system: UserSystem,
     /// The placeholders of each node.
     pub(super) nodes: Vec<serde_json::Value>,
     /// The network namespace of the clients, if the nodes are isolated.
@@ -59,7 +59,7 @@ impl CommandOperator {
     /// Fills in every command, so that a wrong placeholder is found before the load starts.
     pub(super) fn check(&self) -> Result<(), DriverError> {
         let leader = (self.leaders.is_some() || self.nodes.len() == 1).then_some(0);
-        for command in self.custom.actions() {
+        for command in self.system.actions() {
             // One may use the variables of a single node.
             let launches = (0..self.nodes.len()).map(|target| self.launch(command, target, leader));
             launches.reduce(Result::or).transpose()?;
@@ -73,8 +73,8 @@ impl CommandOperator {
         target: usize,
         leader: Option<usize>,
     ) -> Result<Launch, DriverError> {
-        let context = self.custom.action_context(&self.nodes, target, leader);
-        let launch = self.custom.launch(&command.words, &[], &context).map_err(DriverError::new)?;
+        let context = self.system.action_context(&self.nodes, target, leader);
+        let launch = self.system.launch(&command.words, &[], &context).map_err(DriverError::new)?;
         Ok(Launch { namespace: self.namespace.clone(), ..launch })
     }
 
@@ -104,7 +104,7 @@ impl CommandOperator {
     }
 
     fn command(&self, action: Action) -> Option<&ActionCommand> {
-        self.custom.actions().iter().find(|command| command.action == action)
+        self.system.actions().iter().find(|command| command.action == action)
     }
 
     /// Prepares the heal of a fault before it is injected.
@@ -187,7 +187,7 @@ impl Operator for CommandOperator {
     }
 
     fn can_replace(&self) -> bool {
-        self.custom.node.has_replacement()
+        self.system.node.has_replacement()
     }
 
     fn rejoin<'a>(&'a self, cluster: &'a dyn Cluster, node: NodeId) -> DriverFuture<'a> {

@@ -33,42 +33,42 @@ const SECRETS: [&str; 4] = ["secret", "passw", "token", "cred"];
 
 /// Copies the scenario's programs into the run directory, and returns the name and version of the system.
 pub(super) async fn record(
-    custom: &UserSystem,
+    system: &UserSystem,
     placements: &[Placement],
     options: &crate::RunOptions,
     run: &Path,
 ) -> Option<String> {
-    let node = custom.render(placements, 0, Incarnation::FIRST).ok()?;
+    let node = system.render(placements, 0, Incarnation::FIRST).ok()?;
     let mut words = [node.commands.concat(), node.init.concat()].concat();
-    if let Driving::Program { command, env, .. } = &custom.client.driving {
+    if let Driving::Program { command, env, .. } = &system.client.driving {
         // Only the files matter, so any address will do.
-        let ports = custom.node.ports.iter().map(|(name, _)| (name.clone(), 0)).collect();
-        let context = custom.context(&vec![(String::new(), ports); placements.len()], 0);
+        let ports = system.node.ports.iter().map(|(name, _)| (name.clone(), 0)).collect();
+        let context = system.context(&vec![(String::new(), ports); placements.len()], 0);
         words
-            .extend(custom.launch(command, env, &context).iter().flat_map(|client| client.commands.concat()));
+            .extend(system.launch(command, env, &context).iter().flat_map(|client| client.commands.concat()));
     }
-    let tests = custom.commands.iter().flat_map(|commands| commands.command.iter().chain(&commands.setup));
-    let own = custom.checks.iter().map(|check| &check.command).chain(tests).flatten();
+    let tests = system.commands.iter().flat_map(|commands| commands.command.iter().chain(&commands.setup));
+    let own = system.checks.iter().map(|check| &check.command).chain(tests).flatten();
     words.extend(own.map(|word| word.source().to_owned()));
-    if let Ok((Some(prepare), _)) = custom.preparation() {
+    if let Ok((Some(prepare), _)) = system.preparation() {
         words.extend(prepare.commands.concat());
     }
-    if let Source::Compose(project) = &custom.node.source {
+    if let Source::Compose(project) = &system.node.source {
         words.push(project.files[0].to_string_lossy().into_owned());
     }
     if options.copies_sources
-        && let Err(error) = copy_sources(&custom.folder, &words, &run.join(file::SOURCES))
+        && let Err(error) = copy_sources(&system.folder, &words, &run.join(file::SOURCES))
     {
         veil_env::warn!(%error, "the client was not copied into the run directory");
     }
     // The manifest names the image of containers.
-    let command = node.commands.first().filter(|_| custom.node.source == Source::Commands)?;
-    let program = candidates(command).find_map(|word| locate(word, &custom.folder))?;
+    let command = node.commands.first().filter(|_| system.node.source == Source::Commands)?;
+    let program = candidates(command).find_map(|word| locate(word, &system.folder))?;
     let name = program.file_name()?.to_string_lossy().into_owned();
     if !options.copies_sources {
         return Some(name);
     }
-    let version = match printed_version(&program, &custom.folder, &options.program).await {
+    let version = match printed_version(&program, &system.folder, &options.program).await {
         Some(version) => version,
         None => {
             let hash = blake3::Hasher::new().update_reader(File::open(&program).ok()?).ok()?.finalize();

@@ -1,4 +1,4 @@
-//! Describes the nodes of a custom system to their driver, and connects to them.
+//! Describes the nodes of the user's system to their driver, and connects to them.
 
 use std::{
     path::Path,
@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use loadgen_client::{ClientOptions, CustomClient, Leaders, Op};
+use loadgen_client::{ClientOptions, Leaders, Op, SystemClient};
 use loadgen_cluster::{
     Cluster, DriverError, NodeStates, ProgramStage,
     access::NodeAccess,
@@ -34,8 +34,8 @@ use crate::{
     start::{driver_options, launch},
 };
 
-struct CustomNodes {
-    custom: UserSystem,
+struct UserNodes {
+    system: UserSystem,
     layout: Layout,
     attached: Arc<Attached>,
     /// Where the nodes were when the driver last said how to reach them.
@@ -44,9 +44,9 @@ struct CustomNodes {
     version: Mutex<Option<String>>,
 }
 
-impl CustomNodes {
-    fn new(custom: &UserSystem, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
-        let node = &custom.node;
+impl UserNodes {
+    fn new(system: &UserSystem, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
+        let node = &system.node;
         let mut free = loadgen_systems::ports::free(count as usize * node.ports.len())?.into_iter();
         let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
         let layout = Layout {
@@ -58,7 +58,7 @@ impl CustomNodes {
             ..Layout::default()
         };
         Ok(Self {
-            custom: custom.clone(),
+            system: system.clone(),
             layout,
             attached,
             placements: Mutex::default(),
@@ -67,7 +67,7 @@ impl CustomNodes {
     }
 }
 
-impl Blueprint for CustomNodes {
+impl Blueprint for UserNodes {
     fn layout(&self) -> Layout {
         self.layout.clone()
     }
@@ -79,7 +79,7 @@ impl Blueprint for CustomNodes {
         incarnation: Incarnation,
     ) -> Result<NodeSpec, DriverError> {
         let render =
-            |incarnation| self.custom.render(placements, index, incarnation).map_err(DriverError::new);
+            |incarnation| self.system.render(placements, index, incarnation).map_err(DriverError::new);
         if incarnation == Incarnation::FIRST {
             // Finds a wrong placeholder now, instead of when a fault is due.
             render(Incarnation { is_replacement: true, ..incarnation })?;
@@ -106,72 +106,72 @@ impl Blueprint for CustomNodes {
     }
 }
 
-/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `custom` gets the
+/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `system` gets the
 /// secrets of a Compose project.
 async fn launch_nodes(
-    custom: &mut UserSystem,
+    system: &mut UserSystem,
     options: &RunOptions,
     run: &Path,
     attached: Arc<Attached>,
 ) -> Result<(Arc<dyn Cluster>, Vec<serde_json::Value>), RunError> {
-    if custom.node.is_running() {
-        let endpoints = custom.endpoints().map_err(DriverError::new)?;
-        let cluster = RunningNodes::find(&endpoints, custom.node.ready_timeout(), attached).await?;
-        if let Driving::Program { .. } = custom.client.driving {
+    if system.node.is_running() {
+        let endpoints = system.endpoints().map_err(DriverError::new)?;
+        let cluster = RunningNodes::find(&endpoints, system.node.ready_timeout(), attached).await?;
+        if let Driving::Program { .. } = system.client.driving {
             // For the logs of the client programs.
             for folder in cluster.members().iter().map(|member| run.join(format!("nodes/n{}", member.id))) {
                 std::fs::create_dir_all(&folder).map_err(at_path(&folder))?;
             }
         }
         let addresses: Vec<_> = endpoints.into_iter().map(|endpoint| endpoint.address).collect();
-        return Ok((Arc::new(cluster), custom.describe_all(&addresses)));
+        return Ok((Arc::new(cluster), system.describe_all(&addresses)));
     }
     let mut discovery = None;
-    let origin = match &custom.node.source {
+    let origin = match &system.node.source {
         Source::Commands => None,
         Source::Image(name) => Some(Origin::Image(name.clone())),
-        Source::Compose(_) => custom.compose().map_err(DriverError::new)?.map(|project| {
-            let listener = discovery.insert(SecretDiscovery::new(custom, &project, run));
+        Source::Compose(_) => system.compose().map_err(DriverError::new)?.map(|project| {
+            let listener = discovery.insert(SecretDiscovery::new(system, &project, run));
             Origin::Compose(project, listener.clone())
         }),
     };
-    let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
+    let blueprint = Arc::new(UserNodes::new(system, options.scenario.cluster.nodes, attached)?);
     let mut placing = driver_options(options, run);
-    placing.assertions = custom.collects_assertions.then(|| loadgen_cluster::sdk::root(run));
+    placing.assertions = system.collects_assertions.then(|| loadgen_cluster::sdk::root(run));
     placing.work = Some(loadgen_cluster::work::of(run));
     // Data cannot be masked, and the volumes of a project may have the user's own.
-    if custom.has_private_data() {
+    if system.has_private_data() {
         placing.retention = Retention::keep_if(placing.retention.keeps());
     }
     let launched = launch(placing, origin, blueprint.clone()).await;
     if let Some(discovery) = discovery {
-        *custom = discovery.custom();
+        *system = discovery.system();
     }
     let cluster = launched.map_err(|error| match LocalError::of(&error) {
-        Some(_) => custom.egress().explain(error),
+        Some(_) => system.egress().explain(error),
         None => error,
     })?;
     // This tells the blueprint where the nodes are.
     cluster.access();
     let placements = blueprint.placements.lock().clone();
-    let version = super::provenance::record(custom, &placements, options, run).await;
+    let version = super::provenance::record(system, &placements, options, run).await;
     *blueprint.version.lock() = version;
-    let nodes = custom.describe_placed(&placements, &cluster.describe().container_names);
+    let nodes = system.describe_placed(&placements, &cluster.describe().container_names);
     Ok((cluster, nodes))
 }
 
 /// An operation that shows whether a node serves. Of named requests, it is the most frequent GET; it has no name if there
 /// is none, or no fault from which a node would have to come back.
-fn probe(custom: &UserSystem, scenario: &Scenario) -> Op {
-    let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
-        if custom.client.named.is_some() || custom.commands.is_some() {
+fn probe(system: &UserSystem, scenario: &Scenario) -> Op {
+    let (Some(named), Driving::Http(requests)) = (&system.client.named, &system.client.driving) else {
+        if system.client.named.is_some() || system.commands.is_some() {
             return Op::plain("");
         }
-        return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
+        return loadgen_workload::standard::warm_up(system.workload.model, &scenario.load);
     };
     let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
     // Later steps of a flow depend on the earlier ones.
-    let all = all.filter_map(|&(name, weight)| match custom.client.flow(name) {
+    let all = all.filter_map(|&(name, weight)| match system.client.flow(name) {
         Some(flow) => (flow.values.is_empty() && flow.steps[0].when.is_none())
             .then_some((flow.steps[0].request, weight)),
         None => Some((name, weight)),
@@ -193,14 +193,14 @@ pub(crate) async fn start(
     run: &Path,
 ) -> Result<StartedUserSystem, RunError> {
     let wanted = &options.scenario.cluster;
-    let mut custom = described.clone();
-    custom.check_vars().map_err(DriverError::new)?;
+    let mut system = described.clone();
+    system.check_vars().map_err(DriverError::new)?;
     let is_closed = options.scenario.load.arrival == loadgen_scenario::Arrival::Closed;
-    prepare(&custom, &options.program, run).await?;
+    prepare(&system, &options.program, run).await?;
     let attached = Arc::new(Attached::default());
-    let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
-    let custom = &custom;
-    let probe = probe(custom, &options.scenario);
+    let (cluster, nodes) = launch_nodes(&mut system, options, run, attached.clone()).await?;
+    let system = &system;
+    let probe = probe(system, &options.scenario);
     let (seed, search) = (options.scenario.seed, options.search.as_ref());
     let options = ClientOptions {
         program: options.program.clone(),
@@ -210,12 +210,12 @@ pub(crate) async fn start(
         is_for_load: false,
         generator: (0, 1),
     };
-    let connect = || CustomClient::new(custom, wanted.nodes, &options).map_err(DriverError::new);
-    let leaders = custom.client.has_status.then(connect).transpose()?.map(Arc::new).map(|client| {
-        (attached.leaders.get_or_init(|| Arc::new(Leaders::follow(&client, custom))).clone(), client)
+    let connect = || SystemClient::new(system, wanted.nodes, &options).map_err(DriverError::new);
+    let leaders = system.client.has_status.then(connect).transpose()?.map(Arc::new).map(|client| {
+        (attached.leaders.get_or_init(|| Arc::new(Leaders::follow(&client, system))).clone(), client)
     });
     let operator = CommandOperator {
-        custom: custom.clone(),
+        system: system.clone(),
         nodes,
         namespace: options.routes.get(Placement::CLIENT_NAMESPACE).cloned(),
         leaders: attached.leaders.get().cloned(),
@@ -226,7 +226,7 @@ pub(crate) async fn start(
         owed: Mutex::default(),
     };
     let site = Site {
-        custom: custom.clone(),
+        system: system.clone(),
         cluster: cluster.clone(),
         nodes: operator.nodes.clone(),
         leaders: operator.leaders.clone(),
@@ -237,13 +237,13 @@ pub(crate) async fn start(
     let rules = Rules::start(site, seed, search).await?;
     attached.operator.get_or_init(|| Arc::new(operator)).check()?;
     let client = connect()?;
-    for warning in custom.client.flow_warnings(is_closed) {
+    for warning in system.client.flow_warnings(is_closed) {
         loadgen_console::aside(format_args!("warning: {warning}"));
     }
     Ok(StartedUserSystem {
         nodes: Nodes::of(cluster),
         rules,
-        custom: custom.clone(),
+        system: system.clone(),
         folder: run.to_owned(),
         client,
         options,
@@ -257,8 +257,8 @@ pub(crate) async fn start(
     })
 }
 
-async fn prepare(custom: &UserSystem, program: &Path, run: &Path) -> Result<(), DriverError> {
-    let Some(command) = custom.preparation().map_err(DriverError::new)?.0 else { return Ok(()) };
+async fn prepare(system: &UserSystem, program: &Path, run: &Path) -> Result<(), DriverError> {
+    let Some(command) = system.preparation().map_err(DriverError::new)?.0 else { return Ok(()) };
     let _step = Step::begin("running node.prepare");
     let log = run.join("prepare.txt");
     let output = Log::open(&log, Mask::of(run)).map_err(at_path(&log))?;

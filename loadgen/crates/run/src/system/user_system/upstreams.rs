@@ -1,6 +1,6 @@
 //! Waits for the services behind a proxy, which listens before they do.
 
-use loadgen_client::CustomClient;
+use loadgen_client::SystemClient;
 use loadgen_cluster::DriverError;
 use loadgen_scenario::{client::Driving, node::Source};
 use loadgen_workload::standard;
@@ -12,10 +12,10 @@ use crate::progress::Step;
 impl StartedUserSystem {
     /// Running out of time is no error: the load then shows what the system answers.
     pub(super) async fn wait_for_upstreams(&self) -> Result<(), DriverError> {
-        let (node, settings) = (&self.custom.node, &self.custom.client);
+        let (node, settings) = (&self.system.node, &self.system.client);
         let Driving::Http(requests) = &settings.driving else { return Ok(()) };
         // The set-up repeats the first read of a workload until it succeeds.
-        if node.is_running() || standard::probe(self.custom.workload.model).is_some() {
+        if node.is_running() || standard::probe(self.system.workload.model).is_some() {
             return Ok(());
         }
         let names: Vec<_> = match &settings.named {
@@ -27,7 +27,7 @@ impl StartedUserSystem {
             None => requests.keys().copied().collect(),
         };
         // Its connections end with it. An idle one would block a server with a single thread.
-        let client = CustomClient::new(&self.custom, self.client.nodes() as u32, &self.options)
+        let client = SystemClient::new(&self.system, self.client.nodes() as u32, &self.options)
             .map_err(DriverError::new)?;
         let limit = settings.timeouts.setup / 2;
         let deadline = Instant::now() + limit;

@@ -105,7 +105,7 @@ async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<
     let scenario = &options.scenario;
     let application = Application::start(script.clone(), scenario.seed);
     let site = Site {
-        custom: scenario.cluster.user_system().unwrap().clone(),
+        system: scenario.cluster.user_system().unwrap().clone(),
         cluster: application.clone(),
         nodes: vec![json!({}); script.replicas as usize],
         leaders: None,
