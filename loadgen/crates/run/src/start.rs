@@ -9,10 +9,9 @@ use loadgen_cluster::{
 };
 use loadgen_docker::{ContainerCluster, Origin};
 use loadgen_drivers::{Processes, Servers};
-use loadgen_peer::Libraries;
 use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
 use loadgen_systems::{Store, SystemError};
-use loadgen_veil::{SimulatedCluster, StartOptions, VeilNodes};
+use loadgen_veil::{Libraries, SimulatedCluster, StartOptions, VeilNodes};
 use veil_env::network::{Tcp, loopback::Loopback};
 
 use crate::{RunError, RunOptions, progress::Step};

@@ -10,6 +10,8 @@ mod peers;
 pub mod settings;
 mod simulated;
 
+pub use loadgen_peer::Libraries;
+
 pub use self::{
     credentials::Credentials,
     key::ClusterKey,
