@@ -17,7 +17,7 @@ use anyhow::Context;
 use clap::{Args, Parser};
 use futures_util::{StreamExt, stream};
 use loadgen_cli::node::{self as child, NodeCommand};
-use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
+use loadgen_cluster::{Cluster, LinkNeeds, NodeControl as _, NodeLimits};
 use loadgen_veil::{ClusterKey, StartOptions, VeilNodes};
 use parking_lot::Mutex;
 use tokio::sync::watch;
