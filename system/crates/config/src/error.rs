@@ -74,10 +74,10 @@ impl ConfigError {
     }
 }
 
-/// What to do about a file that cannot be read, to follow the error. `if_missing` would be wrong for one that exists.
-pub(crate) fn advice(error: &std::io::Error, if_missing: &str) -> String {
+/// What to do about a file that cannot be read, to follow the error. `remake` is for one that is missing, or no text.
+pub(crate) fn advice(error: &std::io::Error, remake: &str) -> String {
     match error.kind() {
-        std::io::ErrorKind::NotFound => format!("; {if_missing}"),
+        std::io::ErrorKind::NotFound | std::io::ErrorKind::InvalidData => format!("; {remake}"),
         std::io::ErrorKind::PermissionDenied => {
             "; the account that runs the node has to read it: check the owner and mode of the file and its folder".to_owned()
         }

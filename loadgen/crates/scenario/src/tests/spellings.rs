@@ -79,7 +79,10 @@ fn a_file_may_come_from_any_editor_and_name_the_home_folder() {
     assert_eq!(Scenario::load(&path).unwrap(), parse(CLEAN));
     fs::write(&path, "version = 1\nname = \u{201c}a\u{201d}").unwrap();
     let refused = veil_env::os_error::with_causes(&Scenario::load(&path).unwrap_err());
-    assert!(refused.contains("a.toml: line 2, column 8: the typographic character"), "{refused}");
+    assert!(
+        refused.contains("a.toml: cannot be read: line 2, column 8: the typographic character"),
+        "{refused}"
+    );
     fs::write(&path, format!("{LEAST}images = \"~/photos\"")).unwrap();
     let photos = std::env::home_dir().unwrap().join("photos");
     assert_eq!(Scenario::load(&path).unwrap().load.images, Images::Folder(photos));
