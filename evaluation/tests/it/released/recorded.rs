@@ -94,7 +94,10 @@ fn scenario(text: &str) -> Value {
 
 /// A key that a scenario gains or loses changes its run.
 fn assert_same(recorded: &Path, now: &Scenario) {
-    assert_eq!(scenario(&now.to_toml()), scenario(&fs::read_to_string(recorded).unwrap()), "{recorded:?}");
+    let mut then = scenario(&fs::read_to_string(recorded).unwrap());
+    // The finding in a `least.toml` is no part of its scenario.
+    then.as_object_mut().unwrap().remove("hunt");
+    assert_eq!(scenario(&now.to_toml()), then, "{recorded:?}");
 }
 
 #[test]
