@@ -143,7 +143,7 @@ impl Answers {
                 Reply::Members(vec![MemberRole { member, voter: true }])
             }
             Request::AssignTask { .. } => Reply::Worker(self.leadership.leader.clone().unwrap_or_default()),
-            Request::EndTasks { .. } => Reply::Done,
+            Request::EndTasks { .. } | Request::Extension(_) => Reply::Done,
             Request::Challenge => Reply::Challenge(self.keys.challenge(now_ms(), [1; 16])),
             // The file is not a valid image. The load generator notices that once, and does not check again.
             Request::Seal { request, .. } => {

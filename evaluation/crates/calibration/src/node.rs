@@ -219,7 +219,7 @@ impl Node {
                 system.state.lock().began.get_or_insert(system.now());
                 Ok(Reply::ElectionCost(ElectionCost::default()))
             }
-            Request::EndTasks { .. } | Request::Overdue => Ok(Reply::Done),
+            Request::EndTasks { .. } | Request::Overdue | Request::Extension(_) => Ok(Reply::Done),
             _ => Err(REFUSAL),
         }
     }

@@ -74,7 +74,7 @@ pub fn main(command: &NodeCommand) -> ExitCode {
 }
 
 fn serve(args: &NodeArgs) -> anyhow::Result<()> {
-    Ok(veil_node::run_published(&args.config, None, std::time::Duration::ZERO, &|_| None, &|addresses| {
+    Ok(veil_node::run(&args.config, None, std::time::Duration::ZERO, &|_| None, &|addresses| {
         if let Err(unprinted) = console::print(&format!("{addresses}\n")) {
             // The node serves even if its address cannot be printed.
             veil_env::warn!("{unprinted}; listening: {addresses}");

@@ -9,12 +9,11 @@ use std::{
         Arc, Weak,
         atomic::{AtomicU32, Ordering},
     },
-    time::Duration,
 };
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use tokio::{sync::mpsc, time::sleep};
+use tokio::sync::mpsc;
 use veil_directory::extension::batch::AcknowledgeBatch;
 use veil_env::Entropy;
 use veil_types::{
@@ -22,10 +21,8 @@ use veil_types::{
     mutant::{Mutant, is_planted},
 };
 
-use crate::{Client, ClientError, Inner};
+use crate::{Client, Inner};
 
-/// The pause after a cluster has said that it is too old for acknowledgements.
-const UPGRADE_PAUSE: Duration = Duration::from_secs(30);
 /// A batch gets no more requests after this time, because their ids carry the time at which it was opened. In milliseconds.
 const MAX_AGE_MS: u64 = 10_000;
 /// Fewer answers are not worth the log entry of an acknowledgement.
@@ -89,11 +86,8 @@ pub(crate) async fn acknowledge(inner: Weak<Inner>, mut ended: mpsc::Receiver<Ac
         let Some(inner) = inner.upgrade() else { return };
         let client = Client::of(inner);
         let sent = batches.drain(..).map(|batch| client.execute(batch).into_future());
-        let answers = join_all(sent).await;
-        drop(client);
-        if answers.iter().any(|answer| answer.as_ref().is_err_and(ClientError::needs_upgrade)) {
-            sleep(UPGRADE_PAUSE).await;
-        }
+        // Answers that are not acknowledged expire by themselves.
+        join_all(sent).await;
     }
 }
 

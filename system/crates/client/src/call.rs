@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use veil_directory::{
     Query, Refusal, UserRequest,
-    extension::{Extended, ExtensionCommand, ExtensionQuestion},
+    extension::{ExtensionCommand, ExtensionQuestion},
 };
 use veil_types::RequestId;
 use veil_wire::client::{
-    Change, Consistency, Reply, Request, Stale, Unexpected,
-    extension::{AnyAsked, ExtensionRequest, unpack},
+    Asked, Change, Consistency, Reply, Request, Stale, Unexpected,
+    extension::{ExtensionRequest, unpack},
 };
 
 use crate::{Client, ClientError, Inner, batches::Batch};
@@ -158,7 +158,7 @@ impl Client {
                     match (&mut asked.request, answer) {
                         // The id has the time of its batch. If only that is wrong, it had no effect, and a new one helps.
                         (
-                            Extended::Base(Request::Execute { request: id, .. }),
+                            Request::Execute { request: id, .. },
                             Err(ClientError::Refused(
                                 Refusal::RequestForgotten { .. } | Refusal::RequestOutOfTime { .. },
                             )),
@@ -203,16 +203,16 @@ impl Client {
     {
         let command = command.into();
         Call::new(self, move |Terms { request, deadline }| async move {
-            let request = Extended::Extension(ExtensionRequest::Execute(request, command));
-            Ok(C::Reply::try_from(self.send(request, deadline).await?)?)
+            let request = Request::Extension(ExtensionRequest::Execute(request, command));
+            Ok(C::Reply::try_from(self.ask_leader(request, deadline).await?)?)
         })
     }
 
     /// The same for a question. The answer is never stale.
     pub fn query<Q: ExtensionQuestion + 'static>(&self, question: Q) -> Call<'_, Q::Reply> {
-        let request = Extended::Extension(ExtensionRequest::Read(question.into()));
+        let request = Request::Extension(ExtensionRequest::Read(question.into()));
         Call::new(self, move |Terms { deadline, .. }| async move {
-            Ok(unpack::<Q>(&self.send(request, deadline).await?)?)
+            Ok(unpack::<Q>(&self.ask_leader(request, deadline).await?)?)
         })
     }
 
@@ -224,20 +224,12 @@ impl Client {
     }
 
     pub(crate) async fn ask_leader(&self, request: Request, deadline: Instant) -> Result<Reply, ClientError> {
-        self.send(Extended::Base(request), deadline).await
+        self.send_asked(&self.asked(request), deadline).await
     }
 
-    pub(crate) async fn send(
-        &self,
-        request: Extended<Request, ExtensionRequest>,
-        deadline: Instant,
-    ) -> Result<Reply, ClientError> {
-        self.send_asked(&AnyAsked { session: self.session.clone(), request }, deadline).await
-    }
-
-    async fn send_asked(&self, asked: &AnyAsked, deadline: Instant) -> Result<Reply, ClientError> {
+    async fn send_asked(&self, asked: &Asked, deadline: Instant) -> Result<Reply, ClientError> {
         let answer = self.inner.ask_leader(asked, self.open, deadline).await;
-        if let Some(call) = self.on_change.as_ref().filter(|_| answer.is_ok() && asked.has_effect()) {
+        if let Some(call) = self.on_change.as_ref().filter(|_| answer.is_ok() && asked.request.has_effect()) {
             call(asked);
         }
         answer.map_err(|error| self.inner.explain(error))

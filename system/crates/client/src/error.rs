@@ -118,7 +118,8 @@ impl ClientError {
         matches!(self, Self::TimedOut { .. } | Self::Unreachable { .. } | Self::OutcomeUnknown { .. })
     }
 
-    /// Whether a node's program or the cluster version is too old for the request. Nothing was changed.
+    /// Whether the request needs more than the previous release has, which a node or the cluster version is still at.
+    /// Nothing was changed.
     pub fn needs_upgrade(&self) -> bool {
         match self {
             Self::Refused(refusal) => refusal.needs_upgrade(),

@@ -11,7 +11,7 @@ use tokio::{sync::watch, time::Instant};
 use veil_env::executor;
 use veil_types::Member;
 use veil_wire::{
-    client::{Answer, Leadership, MemberRole, Reply, Request, WATCH_TIMEOUT_MS, extension::AnyAsked},
+    client::{Answer, Asked, Leadership, MemberRole, Reply, Request, WATCH_TIMEOUT_MS},
     connection::{CallError, Connection},
     frame::WireError,
 };
@@ -46,7 +46,7 @@ pub(crate) async fn follow_leadership(client: Weak<Inner>, address: String) {
     let mut seen = Leadership::default();
     loop {
         let Some(inner) = client.upgrade().filter(|inner| !inner.leadership.is_closed()) else { return };
-        let request = AnyAsked::new(None, Request::WatchLeadership { seen: seen.clone() });
+        let request = Asked::unauthenticated(Request::WatchLeadership { seen: seen.clone() });
         let answer = inner.ask_once(&address, &request, WATCH_TIMEOUT).await;
         if answer.is_ok() {
             inner.heard.send_replace(());
@@ -76,7 +76,7 @@ pub(crate) async fn follow_leadership(client: Weak<Inner>, address: String) {
 
 async fn ask_for_members(client: Weak<Inner>, address: String) {
     let Some(inner) = client.upgrade() else { return };
-    let members = AnyAsked::new(None, Request::Members);
+    let members = Asked::unauthenticated(Request::Members);
     if let Ok(Ok(Reply::Members(members))) = inner.ask_once(&address, &members, WATCH_TIMEOUT).await {
         inner.learn_members(&members);
     }
@@ -89,7 +89,7 @@ impl Inner {
         &self,
         address: &str,
         timeout: Duration,
-    ) -> Result<Connection<AnyAsked, Answer>, CallError> {
+    ) -> Result<Connection<Asked, Answer>, CallError> {
         let timeout = CONNECT.min(timeout);
         // Another request may already be opening the connection, with a longer timeout.
         let opened = tokio::time::timeout(timeout, self.links.get(address, timeout)).await;
@@ -111,7 +111,7 @@ impl Inner {
     pub(crate) fn ask_once<'a>(
         &'a self,
         address: &'a str,
-        request: &'a AnyAsked,
+        request: &'a Asked,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<Answer, CallError>> {
         Box::pin(self.connect_and_call(address, request, timeout))
@@ -120,7 +120,7 @@ impl Inner {
     async fn connect_and_call(
         &self,
         address: &str,
-        request: &AnyAsked,
+        request: &Asked,
         timeout: Duration,
     ) -> Result<Answer, CallError> {
         let until = Instant::now() + timeout;
@@ -133,7 +133,6 @@ impl Inner {
                 opened => break opened?,
             }
         };
-        connection.require(request.protocol())?;
         match tokio::time::timeout(timeout, connection.call(request)).await {
             Ok(answer) => answer,
             Err(_) => Err(CallError::Lost { address: address.to_owned() }),
@@ -236,11 +235,11 @@ impl Inner {
     }
 
     /// Notes that a node has answered. If only a leader answers such a request, the node leads.
-    pub(crate) fn served(&self, address: &str, request: &AnyAsked) {
-        let Some(request) = request.request.base() else { return };
+    pub(crate) fn served(&self, address: &str, request: &Asked) {
         let any_node_answers = matches!(
-            request,
+            request.request,
             Request::Read { .. }
+                | Request::Extension(_)
                 | Request::Seal { .. }
                 | Request::Keys
                 | Request::Challenge

@@ -71,7 +71,7 @@ pub use veil_wire::{
     tls::{AuthorityCertificate, Trust},
 };
 use veil_wire::{
-    client::{Answer, Leadership, Request, extension::AnyAsked},
+    client::{Answer, Asked, Leadership, Request},
     frame::Link,
     links::Links,
 };
@@ -91,14 +91,14 @@ pub struct Client {
     on_change: Option<OnChange>,
 }
 
-type OnChange = Arc<dyn Fn(&AnyAsked) + Send + Sync>;
+type OnChange = Arc<dyn Fn(&Asked) + Send + Sync>;
 
 struct Inner {
     /// The addresses that the client was given.
     nodes: Vec<String>,
     /// The addresses that it has learned since then, each with the task that follows the node.
     met: Mutex<HashMap<String, AbortHandle>>,
-    links: Links<AnyAsked, Answer>,
+    links: Links<Asked, Answer>,
     leadership: watch::Sender<Leadership>,
     /// The last known leader, if nothing listens at its address any more. Locked before `leadership`.
     gone: Mutex<Option<Leadership>>,
@@ -217,12 +217,12 @@ impl Client {
 
     /// A client that calls this function with each change that the cluster has made for it.
     #[must_use]
-    pub fn on_change(&self, call: impl Fn(&AnyAsked) + Send + Sync + 'static) -> Self {
+    pub fn on_change(&self, call: impl Fn(&Asked) + Send + Sync + 'static) -> Self {
         Self { on_change: Some(Arc::new(call)), ..self.clone() }
     }
 
-    fn asked(&self, request: Request) -> AnyAsked {
-        AnyAsked::new(self.session.clone(), request)
+    fn asked(&self, request: Request) -> Asked {
+        Asked { session: self.session.clone(), request }
     }
 
     /// The addresses that this client was given.

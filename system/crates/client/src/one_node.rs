@@ -5,12 +5,9 @@ use std::time::Duration;
 use veil_directory::{DumpCursor, Query, Record, UserRequest, question};
 use veil_election::Epoch;
 use veil_types::UserName;
-use veil_wire::{
-    client::{
-        Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, NodeTiming, NodeVersions, Request,
-        StageTimes, Stale,
-    },
-    connection::CallError,
+use veil_wire::client::{
+    Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, NodeTiming, NodeVersions, Request,
+    StageTimes, Stale,
 };
 
 use crate::{AskError, Client, call::FromReply, follow::WATCH_TIMEOUT};
@@ -79,13 +76,10 @@ impl OneNode<'_> {
     /// # }
     /// ```
     pub async fn versions(self, timeout: Duration) -> Result<NodeVersions, AskError> {
-        match self.ask(Request::Versions, timeout).await {
-            Err(AskError::Call(CallError::Unsupported { .. })) => Ok(NodeVersions::UNVERSIONED),
-            versions => versions,
-        }
+        self.ask(Request::Versions, timeout).await
     }
 
-    /// The round trips that the node has measured, and its timeouts. Both are empty if the node is too old to tell.
+    /// The round trips that the node has measured, and its timeouts.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -98,10 +92,7 @@ impl OneNode<'_> {
     /// # }
     /// ```
     pub async fn timing(self, timeout: Duration) -> Result<NodeTiming, AskError> {
-        match self.ask(Request::Timing, timeout).await {
-            Err(AskError::Call(CallError::Unsupported { .. })) => Ok(NodeTiming::default()),
-            timing => timing,
-        }
+        self.ask(Request::Timing, timeout).await
     }
 
     /// Who coordinates, which means who assigns sealing tasks, as far as the node knows.

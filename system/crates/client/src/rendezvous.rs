@@ -1,12 +1,11 @@
-//! Signals and inventories of peers, which the leader passes on. Older nodes [refuse](crate::ClientError::needs_upgrade) them.
+//! Signals and inventories of peers, which the leader passes on.
 
 use std::time::Duration;
 
 use veil_crypto::identity::SessionId;
-use veil_directory::extension::Extended;
 use veil_types::ImageId;
 use veil_wire::client::{
-    NEWS_TIMEOUT_MS, Reply, Unexpected,
+    NEWS_TIMEOUT_MS, Reply, Request, Unexpected,
     extension::{ExtensionRequest, unpack_value},
     inventory::{InventoryRequest, Recoverable, Summary, Update, Updated},
     rendezvous::{CallBack, Poll, Recipient, RendezvousRequest, Signal},
@@ -59,7 +58,10 @@ impl Client {
         request: impl Into<ExtensionRequest>,
         unpack: fn(&Reply) -> Result<T, Unexpected>,
     ) -> Call<'_, T> {
-        let request = Extended::Extension(request.into());
-        Call::new(self, move |terms| async move { Ok(unpack(&self.send(request, terms.deadline).await?)?) })
+        let request = Request::Extension(request.into());
+        Call::new(
+            self,
+            move |terms| async move { Ok(unpack(&self.ask_leader(request, terms.deadline).await?)?) },
+        )
     }
 }

@@ -32,7 +32,7 @@ pub(crate) use self::{
     task::{Ended, WAITS},
 };
 use veil_types::{Member, NodeId, RequestId};
-use veil_wire::client::{Reply, Request, Unexpected, extension::AnyAsked};
+use veil_wire::client::{Asked, Reply, Request, Unexpected};
 
 use crate::{ClientError, Inner};
 
@@ -40,7 +40,7 @@ impl Inner {
     /// Asks the leader until the outcome is certain. `open` earlier attempts of the same request may still take effect.
     pub(crate) async fn ask_leader(
         self: &Arc<Self>,
-        request: &AnyAsked,
+        request: &Asked,
         open: u32,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
@@ -74,7 +74,7 @@ impl Inner {
     /// Asks one node after the other until one answers.
     pub(crate) async fn ask_anybody(
         self: &Arc<Self>,
-        request: &AnyAsked,
+        request: &Asked,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
         let mut attempts = Attempts::new(request, 0, deadline);
@@ -101,7 +101,7 @@ impl Inner {
     pub(crate) async fn ask_worker(
         self: &Arc<Self>,
         task: RequestId,
-        seal: impl Fn(u64) -> AnyAsked,
+        seal: impl Fn(u64) -> Asked,
         open: u32,
         deadline: Instant,
     ) -> Result<(Reply, NodeId), ClientError> {
@@ -110,7 +110,7 @@ impl Inner {
         let mut avoid: Vec<NodeId> = Vec::new();
         while !attempts.time_left().is_zero() {
             let assign = Request::AssignTask { task, avoid: avoid.clone() };
-            let assign = AnyAsked::new(request.session.clone(), assign);
+            let assign = Asked { session: request.session.clone(), request: assign };
             let worker: Member = match self.ask_leader(&assign, 0, deadline).await {
                 Ok(Reply::Worker(worker)) => worker,
                 Ok(other) => return Err(attempts.declined(Unexpected::from(&other).into())),

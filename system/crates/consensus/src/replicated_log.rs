@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::MappedRwLockReadGuard;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
-use veil_directory::{Action, Actor, Applied, Directory, Refusal, extension::AnyAction};
+use veil_directory::{Action, Actor, Applied, Directory};
 use veil_types::{Member, NodeId, RequestId};
 use veil_wire::client::{ClockError, Leadership, MemberError, MemberRole, NodeTiming};
 
@@ -30,23 +30,6 @@ pub trait ReplicatedLog: Send + Sync {
         actor: Actor,
         action: Action,
     ) -> BoxFuture<'_, Result<Applied, ProposeError>>;
-
-    /// The same for any command. A log that was written for an earlier release declines the extensions.
-    fn propose_any(
-        &self,
-        request: RequestId,
-        actor: Actor,
-        action: AnyAction,
-    ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
-        match action {
-            AnyAction::Base(action) => self.propose(request, actor, action),
-            AnyAction::Extension(command) => {
-                let reason = "this log does not support it".to_owned();
-                let refusal = Refusal::BadRecord { record: command.name().to_owned(), reason };
-                Box::pin(std::future::ready(Err(ProposeError::Declined(refusal))))
-            }
-        }
-    }
 
     /// Has `leader` append a change, which may be this node or another one.
     ///
@@ -319,15 +302,4 @@ impl fmt::Display for DiskId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:032x}", self.0)
     }
-}
-
-/// Checks that the cluster has the version that a command needs, so that every member can apply it.
-pub(crate) async fn check_version(log: &dyn ReplicatedLog, version: u16) -> Result<(), ProposeError> {
-    let allowed = || log.directory().require_version(version);
-    if allowed().is_ok() {
-        return Ok(());
-    }
-    // The version may have risen in entries that this node has not applied yet.
-    log.read_barrier().await.map_err(|_| ProposeError::NotLeader)?;
-    allowed().map_err(ProposeError::Declined)
 }

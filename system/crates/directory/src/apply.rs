@@ -6,10 +6,7 @@ use veil_types::{
     mutant::{Mutant, is_planted},
 };
 
-use crate::{
-    Action, Actor, Applied, Directory, Payer, Refusal, Work,
-    extension::{AnyAction, LogEntry},
-};
+use crate::{Action, Actor, Applied, Directory, Payer, Refusal, Work};
 
 /// An entry of the replicated log.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -26,12 +23,12 @@ pub struct Command {
 
 impl Directory {
     /// The rates at which `actor` may make changes without exhausting the space for their answers.
-    pub fn paces(&self, actor: Actor, action: &AnyAction) -> [Option<crate::Pace>; 2] {
+    pub fn paces(&self, actor: Actor, action: &Action) -> [Option<crate::Pace>; 2] {
         if action.is_acknowledgement() {
             return [None; 2];
         }
         let identity = || self.identify(actor, self.clock_ms()).ok();
-        let payer = || Some(Payer::of(&identity()?, action.base().and_then(Action::proven_user)));
+        let payer = || Some(Payer::of(&identity()?, action.proven_user()));
         self.answers.paces(payer, self.quotas().answer_bytes)
     }
 
@@ -43,12 +40,6 @@ impl Directory {
     /// with a wrong clock therefore changes nothing.
     pub fn apply(&mut self, command: Command) -> Applied {
         let Command { request, at_ms, actor, action } = command;
-        self.apply_entry(LogEntry { request, at_ms, actor, action: AnyAction::Base(action) })
-    }
-
-    /// The same for any entry of the log.
-    pub fn apply_entry(&mut self, entry: LogEntry) -> Applied {
-        let LogEntry { request, at_ms, actor, action } = entry;
         self.work = Work::default();
         self.told.clear();
         let at_ms = match is_planted(Mutant::NondeterministicApply) {
@@ -61,24 +52,24 @@ impl Directory {
         answer
     }
 
-    fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: AnyAction) -> Applied {
+    fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: Action) -> Applied {
         // These are idempotent, so they need neither the clock nor room for their answers.
-        let raises_version = matches!(action.base(), Some(Action::RaiseClusterVersion(_)));
+        let raises_version = matches!(action, Action::RaiseClusterVersion(_));
         if (raises_version && actor == Actor::Node) || action.is_acknowledgement() {
             return action.execute(self, request);
         }
-        let now_ms = match action.base() {
-            Some(Action::SetClock(set)) => set.clock_ms,
+        let now_ms = match &action {
+            Action::SetClock(set) => set.clock_ms,
             _ => self.clock_ms.max(at_ms),
         };
         self.answers.check_time(request, now_ms)?;
         if self.answers.contains(request) {
-            let identity = self.identify(actor, now_ms).ok().or_else(|| action.base()?.left_by(actor));
+            let identity = self.identify(actor, now_ms).ok().or_else(|| action.left_by(actor));
             let identity = identity.ok_or(Refusal::AnsweredBefore { request })?;
             return self.answers.recall(request, action.fingerprint(&identity));
         }
         // While the clock is being corrected, its wrong time must not end any more sessions.
-        if !matches!(action.base(), Some(Action::SetClock(_))) {
+        if !matches!(action, Action::SetClock(_)) {
             self.advance_clock(now_ms);
             let forgotten = self.answers.forget_out_of_time(self.clock_ms);
             self.work.touch(forgotten);
@@ -87,7 +78,7 @@ impl Directory {
         }
         let identity = self.identify(actor, now_ms)?;
         let fingerprint = action.fingerprint(&identity);
-        let payer = Payer::of(&identity, action.base().and_then(Action::proven_user));
+        let payer = Payer::of(&identity, action.proven_user());
         self.answers.room_for(payer, self.quotas().answer_bytes)?;
         let answer = match self.authorise(&identity, &action.permission()) {
             Ok(()) => action.execute(self, request),

@@ -114,7 +114,7 @@ pub enum Refusal {
     #[error("{user} has no open request for image {image}")]
     NoRequest { image: ImageId, user: UserName },
     /// A value is below its minimum.
-    #[error("{field} is {value}, the minimum is {least}{}", upgrade_advice(field, *least))]
+    #[error("{field} is {value}, the minimum is {least}{}", upgrade_advice(field))]
     TooLittle {
         /// What the value describes.
         field: String,
@@ -247,18 +247,12 @@ pub(crate) fn at_most(field: &str, value: u64, limit: u64) -> Result<(), Refusal
     if value <= limit { Ok(()) } else { Err(Refusal::TooMuch { field: field.to_owned(), value, limit }) }
 }
 
-/// The field of a refusal that asks for a higher cluster version. Release 0.1.2 sends the same text.
+/// The field of a refusal that asks for a higher cluster version. The text is part of the protocol.
 pub(crate) const VERSION_FIELD: &str = "the cluster version";
 
 /// What a cluster version means to a user.
-fn upgrade_advice(field: &str, version: u64) -> &'static str {
-    match (field, version) {
-        (VERSION_FIELD, 2) => {
-            " for photos other than JPEG and PNG: convert the photo, or ask the operator to finish upgrading the cluster"
-        }
-        (VERSION_FIELD, _) => ": ask the operator to finish upgrading the cluster",
-        _ => "",
-    }
+fn upgrade_advice(field: &str) -> &'static str {
+    if field == VERSION_FIELD { ": ask the operator to finish upgrading the cluster" } else { "" }
 }
 
 pub(crate) fn at_least(field: &str, value: u64, least: u64) -> Result<(), Refusal> {

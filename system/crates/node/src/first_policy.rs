@@ -9,23 +9,26 @@ use veil_wire::client::ServiceError;
 
 use crate::failure::{not_taken, refused};
 
-/// The registration policy of a new cluster. The leader stores it before the first change, and before it raises the cluster
-/// version, which is how a new cluster differs from one that an earlier release has left open.
-#[derive(Clone)]
+/// The registration policy of a new cluster. The leader stores it before it raises the cluster version, and so before the
+/// first change.
 pub(crate) struct FirstPolicy {
     pub(crate) consensus: Arc<dyn ReplicatedLog>,
     pub(crate) is_beyond_loopback: bool,
 }
 
 impl FirstPolicy {
-    /// Whether it has yet to be stored, as far as this node knows.
-    pub(crate) fn is_due(&self) -> bool {
-        self.is_beyond_loopback && self.consensus.directory().is_new()
-    }
-
-    /// Stores it if that is due. The caller must have confirmed that this node leads, or its directory may be outdated.
+    /// Stores it, if the cluster is new and this node leads.
     pub(crate) async fn store(&self, entropy: &Entropy) -> Result<(), ServiceError> {
-        if !self.is_due() {
+        let is_due = || self.is_beyond_loopback && self.consensus.directory().is_new();
+        if !is_due() {
+            return Ok(());
+        }
+        // The directory may be outdated.
+        self.consensus
+            .leader_barrier()
+            .await
+            .map_err(|error| ServiceError::Unconfirmed(error.to_string()))?;
+        if !is_due() {
             return Ok(());
         }
         let request = self.consensus.own_request(entropy.bits()).map_err(ServiceError::Clock)?;

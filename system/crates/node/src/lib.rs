@@ -40,7 +40,7 @@ pub use self::{
     environment::Environment,
     founding::{LISTENING, record_founding, record_founding_beside},
     keys::{KeysRefused, SharedKeys},
-    process::{ProcessError, run, run_held, run_published},
+    process::{ProcessError, run},
     version_text::version_text,
 };
 pub use veil_config::{

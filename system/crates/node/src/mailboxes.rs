@@ -149,11 +149,10 @@ impl Mailboxes {
         }
     }
 
-    /// What the peers of a user report. `None` if none of them polls.
-    pub(crate) fn obstacles(&self, user: &UserName, now: Duration) -> Option<Vec<(ImageId, Obstacle)>> {
-        let mut open = self.all.range(keys_of(user)).filter(|(_, mailbox)| mailbox.is_open(now)).peekable();
-        open.peek()?;
-        Some(open.flat_map(|(_, mailbox)| mailbox.obstacles.iter().copied()).collect())
+    /// What the peers of a user report.
+    pub(crate) fn obstacles(&self, user: &UserName, now: Duration) -> Vec<(ImageId, Obstacle)> {
+        let open = self.all.range(keys_of(user)).filter(|(_, mailbox)| mailbox.is_open(now));
+        open.flat_map(|(_, mailbox)| mailbox.obstacles.iter().copied()).collect()
     }
 
     fn sweep(&mut self, now: Duration) {

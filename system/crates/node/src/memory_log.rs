@@ -9,11 +9,7 @@ use veil_consensus::{
     BarrierError, ChangeError, DiskId, Judgement, LocalDirectory, News, Progress, ProposeError,
     ReplicatedLog, Time, TransferFailure,
 };
-use veil_directory::{
-    Action, Actor, Applied, Command, Directory,
-    extension::{AnyAction, LogEntry},
-    in_time,
-};
+use veil_directory::{Action, Actor, Applied, Command, Directory, in_time};
 use veil_env::{UnixClock, system_clock};
 use veil_types::{Member, NodeId, RequestId};
 use veil_wire::client::{Leadership, MemberError, MemberRole, TransferError};
@@ -71,7 +67,7 @@ impl SingleNode {
         }
     }
 
-    fn apply(&self, request: RequestId, actor: Actor, action: AnyAction) -> Result<Applied, ProposeError> {
+    fn apply(&self, request: RequestId, actor: Actor, action: Action) -> Result<Applied, ProposeError> {
         if !self.leads() {
             return Err(ProposeError::NotLeader);
         }
@@ -80,7 +76,7 @@ impl SingleNode {
         in_time(request, at_ms).map_err(ProposeError::Declined)?;
         let (directory, applied) = &mut *self.state.write();
         *applied += 1;
-        let answer = directory.apply_entry(LogEntry { request, at_ms, actor, action });
+        let answer = directory.apply(Command { request, at_ms, actor, action });
         self.news.tell(directory.told());
         Ok(answer)
     }
@@ -102,15 +98,6 @@ impl ReplicatedLog for SingleNode {
         request: RequestId,
         actor: Actor,
         action: Action,
-    ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
-        Box::pin(ready(self.apply(request, actor, AnyAction::Base(action))))
-    }
-
-    fn propose_any(
-        &self,
-        request: RequestId,
-        actor: Actor,
-        action: AnyAction,
     ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
         Box::pin(ready(self.apply(request, actor, action)))
     }

@@ -28,14 +28,11 @@ use prometheus_client::{
 use rustix::time::{ClockId, clock_gettime};
 use tokio::{sync::watch, time::Instant};
 use veil_consensus::{StageHistogram, Stages};
-use veil_directory::extension::Extended;
 use veil_election::{Coordination, balance::TaskCounts};
 use veil_types::NodeId;
 use veil_wire::{
     alarm::{ActiveAlarm, Alarm},
-    client::{
-        Answer, Leadership, NodeStatus, NodeTiming, NodeVersions, Request, extension::ExtensionRequest,
-    },
+    client::{Answer, Leadership, NodeStatus, NodeTiming, NodeVersions, Request},
     connections::Connections,
 };
 
@@ -119,7 +116,7 @@ impl Metrics {
     }
 
     /// Starts to measure a request.
-    pub(crate) fn begin(&self, request: &Extended<Request, ExtensionRequest>) -> Measured<'_> {
+    pub(crate) fn begin(&self, request: &Request) -> Measured<'_> {
         Measured { requests: &self.requests[kind_of(request)], began: Instant::now() }
     }
 

@@ -118,7 +118,6 @@ async fn survey(
 
 async fn ask(nodes: &Links<Asked, Answer>, member: &Member) -> Option<(Box<NodeStatus>, NodeTiming)> {
     let connection = nodes.get(&member.client, TIMEOUT).await.ok()?;
-    connection.require(Request::Timing.protocol()).ok()?;
     let [status, timing] = [Request::Status, Request::Timing].map(Asked::unauthenticated);
     match tokio::join!(connection.call(&status), connection.call(&timing)) {
         (Ok(Ok(Reply::Status(status))), Ok(Ok(Reply::Timing(timing)))) => Some((status, timing)),

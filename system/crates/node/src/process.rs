@@ -27,7 +27,7 @@ use veil_wire::tls::{Tls, TlsError};
 
 use crate::{
     Environment, Node, NodeError, SharedKeys,
-    founding::{Founding, LISTENING, record_once_led},
+    founding::{Founding, record_once_led},
 };
 
 /// Time between checks of `cluster.key`.
@@ -86,24 +86,13 @@ struct Listening<'a> {
 ///
 /// When it listens, `announce` gets the addresses, as a line of JSON.
 ///
-/// # Errors
-/// If the node cannot start, or fails later.
-pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
-    run_held(config, None, announce)
-}
-
-/// Like [`run`]. While this node is a member, the cluster version does not rise above `held_at`.
+/// While the node is a member, the cluster version does not rise above `held_at`. Clients reach a member at the address that
+/// `published` gives, if any, such as a forwarded port; nodes still use the configured one. Before it founds a cluster, the node
+/// is `listening` for one that exists. A program that has just made the cluster's keys knows that there is none.
 ///
 /// # Errors
-/// Those of [`run`].
-pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
-    run_published(config, held_at, LISTENING, &|_| None, announce)
-}
-
-/// Like [`run_held`]. Clients reach a member at the address that `published` gives, if any, such as a forwarded port. Nodes
-/// still use the configured one. Before it founds a cluster, the node is `listening` for one that exists. A program that has
-/// just made the cluster's keys knows that there is none.
-pub fn run_published(
+/// If the node cannot start, or fails later.
+pub fn run(
     config: &Path,
     held_at: Option<u16>,
     listening: Duration,

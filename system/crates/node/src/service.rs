@@ -4,7 +4,6 @@ pub(super) mod admission;
 mod assembly;
 mod change;
 mod cluster;
-mod earlier_clients;
 mod extension;
 pub(super) mod in_flight;
 mod inventory;
@@ -27,12 +26,12 @@ use tokio::time::Instant;
 
 pub(crate) use self::assembly::Parts;
 use veil_consensus::{DiskId, ReplicatedLog, Stages};
-use veil_directory::{Actor, Permission, extension::Extended};
+use veil_directory::{Actor, Permission};
 use veil_election::balance::TaskRequest;
 use veil_types::NodeId;
 use veil_wire::{
     alarm::Alarms,
-    client::{Answer, Consistency, Reply, Request, ServiceError, extension::AnyAsked},
+    client::{Answer, Asked, Consistency, Reply, Request, ServiceError},
     server::{Caller, Service},
 };
 
@@ -82,53 +81,38 @@ pub(crate) struct ClientService {
 }
 
 impl Service for ClientService {
-    type Request = AnyAsked;
+    type Request = Asked;
     type Answer = Answer;
 
-    async fn answer(self: Arc<Self>, caller: Caller, AnyAsked { session, request }: AnyAsked) -> Answer {
+    async fn answer(self: Arc<Self>, caller: Caller, Asked { session, request }: Asked) -> Answer {
         if !caller.is_known() && session.as_ref().is_some_and(|token| self.lives(token)) {
             caller.vouch();
         }
         let measured = self.metrics.begin(&request);
-        let in_flight = match request.base() {
-            // A stopping node does not wait for these requests. They are answered when it has stopped.
-            Some(Request::WatchLeadership { .. } | Request::AwaitNews { .. } | Request::AwaitTask { .. }) => {
-                Some(None)
-            }
-            None if matches!(&request, Extended::Extension(request) if request.is_long_poll()) => Some(None),
-            _ => self.in_flight.begin().map(Some),
-        };
+        // A stopping node does not wait for long polls. They are answered when it has stopped.
+        let in_flight = if request.is_long_poll() { Some(None) } else { self.in_flight.begin().map(Some) };
         let principal = Principal::new(&caller, session.as_ref());
-        match request.base() {
+        match request {
             // A stranger must not shorten the time that the leader has.
-            Some(Request::Overdue) => {
+            Request::Overdue => {
                 self.consensus.check_leader(caller.is_known() || principal.actor == Actor::Operator);
             }
-            // Clients of all versions repeat a slow request at a follower.
-            Some(Request::Read { consistency: Consistency::Linearizable, .. } | Request::Keys)
-                if !self.leads() =>
-            {
+            // Clients repeat a slow request at a follower.
+            Request::Read { consistency: Consistency::Linearizable, .. } | Request::Keys if !self.leads() => {
                 self.consensus.check_leader(false);
             }
             _ => {}
         }
-        let mut answer = match in_flight {
+        let answer = match in_flight {
             // Boxed, because the future is large, and would be copied again by each one around it.
-            Some(_in_flight) => match request {
-                Extended::Base(request) => Box::pin(self.dispatch(principal, request)).await,
-                Extended::Extension(request) => Box::pin(self.dispatch_extension(&principal, request)).await,
-            },
+            Some(_in_flight) => Box::pin(self.dispatch(principal, request)).await,
             None => Err(self.not_leader().await),
         };
-        match &mut answer {
-            Ok(Reply::Status(status)) => {
-                status.alarms.retain(|active| active.alarm.protocol() <= caller.protocol);
-            }
-            Err(ServiceError::NotLeader(_)) => self.consensus.check_leader(false),
-            _ => {}
+        if matches!(answer, Err(ServiceError::NotLeader(_))) {
+            self.consensus.check_leader(false);
         }
         measured.end(&answer);
-        earlier_clients::adapt(answer?, caller.protocol)
+        answer
     }
 
     async fn admit(
@@ -150,12 +134,8 @@ impl Service for ClientService {
         Ok(kind.memory(length))
     }
 
-    fn weigh(&self, AnyAsked { request, .. }: &AnyAsked) -> usize {
-        match request {
-            Extended::Base(request) => memory_of_answer(request),
-            Extended::Extension(request) if request.is_long_poll() => 0,
-            Extended::Extension(_) => size::PAGE,
-        }
+    fn weigh(&self, Asked { request, .. }: &Asked) -> usize {
+        memory_of_answer(request)
     }
 
     fn crowded(&self, used: usize, limit: usize) -> Option<Answer> {
@@ -219,6 +199,7 @@ impl ClientService {
             Request::Coordinator => Ok(Reply::Coordinator(self.coordinator.coordination().epoch)),
             Request::Working => self.tell_work(actor).await,
             Request::ElectionCost => Ok(Reply::ElectionCost(self.metrics.elections.cost())),
+            Request::Extension(request) => Box::pin(self.dispatch_extension(principal, request)).await,
         }
     }
 }

@@ -147,7 +147,7 @@ mod tests {
             (WireError::Malformed(malformed).into(), true),
             (WireError::NotVeil.into(), true),
             (WireError::Closed.into(), false),
-            (WireError::Version { theirs: 1 }.into(), false),
+            (WireError::TooOld { theirs: 1 }.into(), false),
             (ServeError::Stalled(BAN), false),
         ] {
             let (bans, now, caller) = (Bans::default(), Instant::now(), PublicKey::from_bytes([7; 32]));

@@ -21,8 +21,6 @@ use crate::{callback, receiving::obstacles::Obstacles};
 const DIALLING: usize = 32;
 /// The pause after a failed poll, and before changed obstacles are reported.
 const PAUSE: Duration = Duration::from_millis(500);
-/// The pause while the leader is too old for signals.
-const UNTIL_UPGRADED: Duration = Duration::from_secs(10);
 
 /// The connections of callbacks, which are served as if they had been accepted.
 pub struct CalledBack(pub mpsc::Receiver<(BoxedStream, String)>);
@@ -85,7 +83,7 @@ impl Signals<'_> {
                 }
                 Err(error) => {
                     veil_env::debug!("no signals from other peers: {error}");
-                    sleep(if error.needs_upgrade() { UNTIL_UPGRADED } else { PAUSE }).await;
+                    sleep(PAUSE).await;
                 }
             }
         }

@@ -34,8 +34,7 @@ impl Media {
         self.names().2
     }
 
-    /// Whether every release knows this format. The others need protocol 13, cluster version 2, and sealed images of
-    /// version 4.
+    /// Whether sealed images of version 3 can have this format. The others need version 4.
     pub fn is_png_or_jpeg(self) -> bool {
         matches!(self, Self::Png | Self::Jpeg)
     }

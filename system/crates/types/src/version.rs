@@ -17,12 +17,6 @@ impl VersionRange {
     pub const fn only(version: u16) -> Self {
         Self { oldest: version, newest: version }
     }
-
-    /// The newest version that both support, if there is one.
-    pub fn newest_common(self, other: Self) -> Option<u16> {
-        let newest = self.newest.min(other.newest);
-        (newest >= self.oldest.max(other.oldest)).then_some(newest)
-    }
 }
 
 impl fmt::Display for VersionRange {

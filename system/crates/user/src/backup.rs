@@ -12,7 +12,7 @@ use veil_directory::{
     Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, RegistrationMode, RegistrationPolicy,
     Restore, SetRegistration,
     extension::{
-        dump::{DumpExtensions, ExtensionRecord, FullDump, RestoreExtensions, Restored},
+        dump::{DumpExtensions, ExtensionRecord, RestoreExtensions, Restored},
         hold::{HoldViews, OldViews},
         old_keys::KeyUse,
         rollback::RevokeViews,
@@ -57,10 +57,7 @@ pub async fn dump_directory(
     timeout: Duration,
 ) -> Result<Dumped, DumpError> {
     // First, because it may raise the cluster version, which would count as a change during the dump.
-    let has_extensions = match client.query(DumpExtensions { after: None }).timeout(timeout).await {
-        Err(error) if error.needs_upgrade() => false,
-        page => page.map(|_| true)?,
-    };
+    client.query(DumpExtensions { after: None }).timeout(timeout).await?;
     let (first, once) = client.operator().dump(DumpCursor::Settings).timeout(timeout).await?;
     let [Record::Settings(settings), others @ ..] = &once[..] else { return Err(DumpError::NoSettings) };
     writeln!(out, "{{\"version\":{DUMP_VERSION},\"taken_ms\":{},", system_clock()())?;
@@ -92,12 +89,7 @@ pub async fn dump_directory(
         }
         write!(out, "]")?;
     }
-    match has_extensions {
-        true => dump_extensions(client, out, timeout, first, &mut dumped).await?,
-        false => {
-            veil_env::warn!("keepers and open invitations are not backed up until the cluster is upgraded");
-        }
-    }
+    dump_extensions(client, out, timeout, first, &mut dumped).await?;
     writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;
     Ok(dumped)
 }
@@ -180,29 +172,17 @@ pub enum LoadError {
 }
 
 /// Restores a backup into an empty directory, or continues a restore that was interrupted (`resume`). The cluster may take
-/// `timeout` for each step. A [`Backup`] lacks the `extensions` of its file, which `veil directory load` also restores.
+/// `timeout` for each step.
 ///
 /// # Errors
 /// [`LoadError`] says whether anything was changed.
 pub async fn load_directory(
     client: &Client,
-    backup: Backup,
+    mut backup: Backup,
     resume: bool,
     views: OldViews,
     timeout: Duration,
 ) -> Result<Loaded, LoadError> {
-    load_dump(client, FullDump { base: backup, extensions: Vec::new() }, resume, views, timeout).await
-}
-
-/// The same for all that a dump contains.
-pub async fn load_dump(
-    client: &Client,
-    mut dump: FullDump,
-    resume: bool,
-    views: OldViews,
-    timeout: Duration,
-) -> Result<Loaded, LoadError> {
-    let backup = &mut dump.base;
     let (taken_ms, registration) = (backup.taken_ms, backup.registration);
     let (notices, requests) = backup.fit_limits();
     if notices + requests > 0 {
@@ -214,10 +194,10 @@ pub async fn load_dump(
     let keys: Vec<_> =
         backup.images.iter().filter_map(|line| Some((line.image.image, line.image.key()?))).collect();
     // Check everything first, because a load cannot be undone.
-    let (portions, extensions) = dump.into_portions().map_err(LoadError::Inconsistent)?;
+    let (portions, extensions) = backup.into_portions().map_err(LoadError::Inconsistent)?;
     let records = portions.iter().map(Vec::len).chain(extensions.iter().map(|one| one.records.len())).sum();
     let mut loaded = Loaded { records, restored: 0 };
-    // This asks for the cluster version that holds views. A new cluster has it only once all its nodes have started.
+    // This asks for the cluster version that holds views. A new cluster has it once all its nodes have answered.
     let deadline = Instant::now() + timeout.min(STARTING);
     while let Err(error) = client.query(KeyUse { number: in_use }).timeout(timeout).await {
         if !error.needs_upgrade() {
@@ -230,10 +210,7 @@ pub async fn load_dump(
             return Err(LoadError::CannotHold(error));
         }
     }
-    let known = match client.query(DumpExtensions { after: None }).timeout(timeout).await {
-        Err(error) if error.needs_upgrade() && extensions.is_empty() => Vec::new(),
-        page => page?.1,
-    };
+    let (_, known) = client.query(DumpExtensions { after: None }).timeout(timeout).await?;
     // Loading it again would bring back what was deleted since.
     let is_this_load = |record: &ExtensionRecord| matches!(record, ExtensionRecord::Restored(load) if load.taken_ms == taken_ms && load.at_ms > 0);
     if resume && known.iter().any(is_this_load) {
@@ -252,13 +229,9 @@ pub async fn load_dump(
             }
         }
     }
-    // Returns whether the cluster version allows it.
     let mark = async |at_ms| {
         let records = vec![ExtensionRecord::Restored(Restored { at_ms, taken_ms })];
-        match client.execute(RestoreExtensions { records }).timeout(timeout).await {
-            Err(error) if error.needs_upgrade() => Ok(false),
-            marked => marked.map(|_| true),
-        }
+        client.execute(RestoreExtensions { records }).timeout(timeout).await
     };
     if !resume {
         mark(0).await?;
@@ -293,10 +266,6 @@ pub async fn load_dump(
         }
     }
     // Last, because devices then compare the directory with what they know.
-    if !mark(system_clock()()).await? {
-        veil_env::warn!(
-            "the cluster is not upgraded, so devices will not repeat the revocations that the dump lacks"
-        );
-    }
+    mark(system_clock()()).await?;
     Ok(loaded)
 }

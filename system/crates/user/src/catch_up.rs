@@ -69,10 +69,7 @@ impl LoggedIn {
     /// If the cluster was restored from a backup, repeats what this device has taken back since, and registers its newer
     /// images again. Returns lines that the user must be shown. It is idempotent.
     pub async fn catch_up(&self) -> Result<Vec<String>, UserError> {
-        let restores = match self.client.query(Restores).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Vec::new(),
-            restores => restores?,
-        };
+        let restores = self.client.query(Restores).timeout(self.timeout).await?;
         let journal = self.journal();
         let before = journal.state()?;
         let mut state = State { session: journal.session.clone(), untold: Vec::new(), ..before.clone() };
@@ -250,10 +247,7 @@ impl LoggedIn {
     /// Registers the images again that a restore has lost, that only keepers know of, and that were not deleted. Returns
     /// lines that the user must be shown.
     pub async fn recover_from_keepers(&self) -> Result<Vec<String>, UserError> {
-        let restores = match self.client.query(Restores).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Vec::new(),
-            restores => restores?,
-        };
+        let restores = self.client.query(Restores).timeout(self.timeout).await?;
         let kept = if restores.is_empty() { Vec::new() } else { self.kept_copies().await? };
         let (journal, mut report) = (self.journal(), Report::default());
         for copy in kept {
@@ -475,10 +469,7 @@ impl LoggedIn {
         let journal = self.journal();
         for images in images.chunks(MAX_RECORDS) {
             let question = Receipts { owner: self.user.clone(), images: images.to_vec() };
-            let receipts = match self.client.query(question).timeout(timeout).await {
-                Err(error) if error.needs_upgrade() => break,
-                receipts => receipts?,
-            };
+            let receipts = self.client.query(question).timeout(timeout).await?;
             for receipt in receipts {
                 journal.store_receipt(&receipt)?;
                 tokio::task::yield_now().await;
@@ -494,21 +485,14 @@ impl LoggedIn {
         // Before the list, or an image that is being sealed would seem to be withdrawn.
         let receipts = journal.receipts()?;
         let mut own = self.own_titles().await?;
-        let mut state = journal.state()?;
+        let state = journal.state()?;
         let gone = receipts.keys().filter(|image| !own.contains_key(image) && !state.refused.contains(image));
         let gone: Vec<ImageId> = gone.copied().collect();
         if !gone.is_empty() {
             // After a rollback, this ends the session, and the next request fails.
             self.check_history().await?;
-            match self.client.query(Restores).timeout(self.timeout).await {
-                Ok(_) => gone.into_iter().try_for_each(|image| journal.forget_receipt(image))?,
-                // The cluster that issued them was newer, so this one was restored, and could not record it.
-                Err(error) if error.needs_upgrade() => {
-                    state.refused.extend(gone);
-                    journal.store_state(&state)?;
-                }
-                Err(error) => return Err(error.into()),
-            }
+            self.client.query(Restores).timeout(self.timeout).await?;
+            gone.into_iter().try_for_each(|image| journal.forget_receipt(image))?;
         }
         own.retain(|image, title| receipts.get(image).is_none_or(|receipt| receipt.title != *title));
         self.fetch_receipts(&Vec::from_iter(own.into_keys()), self.timeout).await

@@ -47,7 +47,7 @@ impl Sighting {
         Self { at_ms: now_ms - now_ms % PRECISION_MS, images, is_partial, inventories: Vec::new() }
     }
 
-    /// Whether the holder has verified the files. Earlier releases do not.
+    /// Whether the holder has verified the files. One that has not agreed to keep them does not.
     pub fn is_verified(&self) -> bool {
         !self.inventories.is_empty()
     }
@@ -60,7 +60,7 @@ pub struct Copies {
     pub keepers: BTreeMap<UserName, Sighting>,
     /// The user's other devices that are not locked out, by id.
     pub devices: BTreeMap<String, Sighting>,
-    /// Whether the copies would still open after the loss of the cluster. `None` if the cluster is too old to tell.
+    /// Whether the copies would still open after the loss of the cluster. `None` until the cluster was asked.
     #[serde(default)]
     pub in_backup: Option<bool>,
 }
@@ -84,10 +84,7 @@ impl LoggedIn {
         let inventories = self.inventories().await?;
         let keepers = self.at_keepers(&before, &inventories).await?;
         let in_backup =
-            match self.client.query(InBackup { user: self.user.clone() }).timeout(self.timeout).await {
-                Err(error) if error.needs_upgrade() => None,
-                in_backup => Some(in_backup?),
-            };
+            Some(self.client.query(InBackup { user: self.user.clone() }).timeout(self.timeout).await?);
         let copies = Copies { keepers, devices: self.at_devices(&before, &inventories).await?, in_backup };
         if copies != before
             && let Err(error) = self.store_copies(&copies)
@@ -105,10 +102,7 @@ impl LoggedIn {
     }
 
     pub(crate) async fn inventories(&self) -> Result<Vec<Summary>, ClientError> {
-        match self.client.inventories().timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Ok(Vec::new()),
-            all => all,
-        }
+        self.client.inventories().timeout(self.timeout).await
     }
 
     /// The sighting from the inventories of one holder's peers. While there is no whole one, the `last` stays if it is verified.

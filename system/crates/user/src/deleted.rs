@@ -35,7 +35,7 @@ impl LoggedIn {
     }
 
     /// Stores what undoes the deletion of these own images. Returns those for which that is not possible, because the
-    /// cluster is older than 0.2.0 or the disk is full.
+    /// disk is full.
     ///
     /// # Errors
     /// If the cluster refuses or does not answer.
@@ -43,18 +43,9 @@ impl LoggedIn {
         let (owner, journal, mut unprepared) = (|| self.user.clone(), self.journal(), Vec::new());
         for images in images.chunks(MAX_RECORDS) {
             let question = Receipts { owner: owner(), images: images.to_vec() };
-            let receipts = match self.client.query(question).timeout(self.timeout).await {
-                Err(error) if error.needs_upgrade() => {
-                    unprepared.extend(images);
-                    continue;
-                }
-                receipts => receipts?,
-            };
+            let receipts = self.client.query(question).timeout(self.timeout).await?;
             let question = RecoveryRecords { keeper: owner(), owner: owner(), images: images.to_vec() };
-            let mut records = match self.client.query(question).timeout(self.timeout).await {
-                Err(error) if error.needs_upgrade() => BTreeMap::new(),
-                records => BTreeMap::from_iter(records?),
-            };
+            let mut records = BTreeMap::from_iter(self.client.query(question).timeout(self.timeout).await?);
             for receipt in receipts {
                 let image = receipt.image;
                 journal.record(Noted::LastTitle(image, receipt.title.clone()));

@@ -164,12 +164,10 @@ pub enum UserError {
 impl UserError {
     /// Whether a seal has failed because of its photo, so that other photos may still be sealed.
     pub fn is_about_photo(&self) -> bool {
-        match self {
-            Self::Client(ClientError::BadOriginal(_) | ClientError::TooLarge { .. }) | Self::Seal(_) => true,
-            // The cluster does not take its format yet.
-            Self::Client(error) => error.needs_upgrade(),
-            _ => false,
-        }
+        matches!(
+            self,
+            Self::Client(ClientError::BadOriginal(_) | ClientError::TooLarge { .. }) | Self::Seal(_)
+        )
     }
 }
 

@@ -22,9 +22,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use veil_directory::{
     Change, Withdraw,
-    extension::{
-        Extended, ExtensionCommand, album::Grantee, dump::Restored, receipt::Receipt, rollback::Checkpoint,
-    },
+    extension::{ExtensionCommand, album::Grantee, dump::Restored, receipt::Receipt, rollback::Checkpoint},
 };
 use veil_env::{
     FileError,
@@ -33,10 +31,7 @@ use veil_env::{
     system_clock,
 };
 use veil_types::{ImageId, RequestId, UserName};
-use veil_wire::client::{
-    Request,
-    extension::{AnyAsked, ExtensionRequest},
-};
+use veil_wire::client::{Asked, Request, extension::ExtensionRequest};
 
 use crate::{Home, StoredSession};
 
@@ -136,9 +131,9 @@ impl Journal {
     }
 
     /// Appends a change, if it concerns access. The cluster has made it, so a failure is only reported.
-    pub(crate) fn note(&self, asked: &AnyAsked) {
+    pub(crate) fn note(&self, asked: &Asked) {
         let change = match &asked.request {
-            Extended::Base(Request::Execute {
+            Request::Execute {
                 change:
                     change @ (Change::SetGrant(_)
                     | Change::SetGroupGrant(_)
@@ -155,8 +150,8 @@ impl Journal {
                     | Change::SetKeeperGroups(_)
                     | Change::RevokeInvitation(_)),
                 ..
-            }) => Noted::Base(Box::new(change.clone())),
-            Extended::Extension(ExtensionRequest::Execute(
+            } => Noted::Base(Box::new(change.clone())),
+            Request::Extension(ExtensionRequest::Execute(
                 _,
                 command @ (ExtensionCommand::SetGrants(_)
                 | ExtensionCommand::EndGrants(_)

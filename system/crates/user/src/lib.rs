@@ -40,7 +40,6 @@ pub use self::account::{
     lock_out::{DeviceList, LockOutPlan, short_id},
     relogin::Relogin,
 };
-pub use self::backup::load_dump;
 pub use self::{
     account::{
         join::Joined,

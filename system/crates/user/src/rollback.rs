@@ -17,10 +17,7 @@ impl Device {
             return Ok(false);
         }
         let [first, last] = journal.checkpoints()?;
-        let next = match client.query(NextCheckpoint { last }).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => return Ok(false),
-            next => next?,
-        };
+        let next = client.query(NextCheckpoint { last }).timeout(self.timeout).await?;
         match next {
             // If the cluster was resumed with a slow clock, the two lie in different gaps.
             None => {

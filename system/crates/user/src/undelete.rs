@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veil_client::ClientError;
-use veil_directory::{
-    PAGE_LIMIT,
-    extension::{album::MovePhotos, recovery::Undelete},
-};
+use veil_directory::{PAGE_LIMIT, extension::recovery::Undelete};
 use veil_types::{ImageId, UserName};
 use veil_wire::client::{inventory::Recoverable, rendezvous::CopyState};
 
@@ -86,14 +83,6 @@ impl LoggedIn {
         self.client.execute(undelete).timeout(self.timeout).await?;
         self.journal().store_receipt(&receipt)?;
         self.forget_deleted(receipt.image)?;
-        // A leader of 0.1.5 takes the title from the record.
-        let (image, album) = (receipt.image, split_title(&receipt.title).0);
-        let listed = self.client.image(self.user.clone(), image).timeout(self.timeout).await?;
-        if split_title(&listed.title).0 != album {
-            let moved =
-                MovePhotos { owner: self.user.clone(), images: vec![image], album: album.map(str::to_owned) };
-            self.client.execute(moved).timeout(self.timeout).await?;
-        }
         Ok(())
     }
 

@@ -12,8 +12,6 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use veil_env::os_error::plain;
 
-use crate::frame::PROTOCOL_VERSION;
-
 /// The kind of a problem. Each kind is active at most once per node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -68,14 +66,6 @@ impl Alarm {
             Self::Keys => "keys",
             Self::Database => "database",
             Self::NotServing => "not_serving",
-        }
-    }
-
-    /// The first version of the protocol that has this kind.
-    pub fn protocol(self) -> u16 {
-        match self {
-            Self::NotServing => 14,
-            _ => PROTOCOL_VERSION,
         }
     }
 }

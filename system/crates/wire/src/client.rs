@@ -30,7 +30,7 @@ use veil_directory::{MAX_GRANTS, Query};
 use veil_election::balance::{AVOID_MAX, ENDED_MAX};
 use veil_types::{GroupName, ImageId, Member, NodeId, RequestId, UserName, codec::untrusted};
 
-use crate::frame::PROTOCOL_VERSION;
+use self::extension::ExtensionRequest;
 
 /// Maximum number of content keys in [`Request::CheckKeys`].
 pub const CHECKED_MAX: usize = 1_024;
@@ -60,6 +60,7 @@ impl Asked {
 
 /// The requests of clients.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Request {
     /// Asks for the status of a node. Any node answers.
     Status,
@@ -76,13 +77,13 @@ pub enum Request {
         /// The requested change.
         change: Change,
     },
-    /// Asks which node should seal the next image. The leader answers.
+    /// Like [`Request::AssignTask`] without a task. No client sends it, but it holds its place in the encoding.
     AssignWorker {
         /// Workers that just failed for this client.
         #[serde(deserialize_with = "untrusted::list::<_, _, AVOID_MAX>")]
         avoid: Vec<NodeId>,
     },
-    /// Seals an image. Any node can do so; send it to the one that [`Request::AssignWorker`] returned.
+    /// Seals an image. Any node can do so; send it to the one that [`Request::AssignTask`] returned.
     Seal {
         /// The id of the request, which also becomes the id of the image.
         request: RequestId,
@@ -220,7 +221,12 @@ pub enum Request {
     /// Tells a follower that the leader's answer to a request is overdue, so that it checks the leader. Any node answers at
     /// once, with [`Reply::Done`].
     Overdue,
+    /// One of the requests that share variant 250.
+    #[serde(skip)]
+    Extension(ExtensionRequest),
 }
+
+veil_directory::encode_with_extension!(Request);
 
 /// The description of an image that a node seals.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -271,18 +277,14 @@ pub struct Holder {
 }
 
 impl Request {
-    /// The first version of the protocol that has this request, and all answers to it.
-    pub fn protocol(&self) -> u16 {
+    /// Whether the node holds back the answer, which is small, until there is news.
+    pub fn is_long_poll(&self) -> bool {
         match self {
-            Self::Versions => 13,
-            Self::Timing | Self::Overdue => 14,
-            Self::Execute { change: Change::RecordImage(record), .. } if !record.media.is_png_or_jpeg() => 13,
-            Self::Execute { change: Change::Restore(restore), .. }
-                if restore.records.iter().any(veil_directory::Record::has_later_media) =>
-            {
-                13
+            Self::WatchLeadership { .. } | Self::AwaitNews { .. } | Self::AwaitTask { .. } => true,
+            Self::Extension(ExtensionRequest::Rendezvous(request)) => {
+                matches!(**request, rendezvous::RendezvousRequest::AwaitSignals(_))
             }
-            _ => PROTOCOL_VERSION,
+            _ => false,
         }
     }
 
@@ -339,6 +341,7 @@ impl Request {
             | Self::Versions
             | Self::Timing
             | Self::Overdue => false,
+            Self::Extension(request) => matches!(request, ExtensionRequest::Execute(..)),
         }
     }
 
@@ -350,6 +353,7 @@ impl Request {
             Self::Rewrap => REWRAP_TIMEOUT_MS,
             Self::TransferLeadership { .. } => TRANSFER_TIMEOUT_MS,
             Self::AwaitNews { .. } => NEWS_TIMEOUT_MS,
+            Self::Extension(_) if self.is_long_poll() => NEWS_TIMEOUT_MS,
             Self::AwaitTask { .. } => TASK_TIMEOUT_MS,
             Self::Execute { change, .. } if change.takes_hashing() => HASHING_TIMEOUT_MS,
             _ => 0,

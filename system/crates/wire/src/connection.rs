@@ -25,7 +25,6 @@ use tokio::{
 use tokio_util::codec::{Decoder, FramedRead};
 use veil_env::{executor, network::Network};
 use veil_types::{
-    VersionRange,
     codec::{
         CodecError,
         untrusted::{self, Malformed},
@@ -101,7 +100,7 @@ impl CallError {
                 Some("that address is for clients, not nodes: are the two addresses swapped?".to_owned())
             }
             WireError::NotVeil => Some("another program answers there, not a node".to_owned()),
-            WireError::Version { .. } => Some(source.to_string()),
+            WireError::TooOld { .. } | WireError::TooNew { .. } => Some(source.to_string()),
             WireError::Dial(error) => match error.kind() {
                 ErrorKind::PermissionDenied | ErrorKind::InvalidData => {
                     Some(format!("no node of this cluster answers there: {error}"))
@@ -121,9 +120,6 @@ type Waiting<A> = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<Result<A, Unsupp
 pub struct Connection<Q, A> {
     address: Arc<str>,
     link: Link,
-    protocol: u16,
-    /// The versions that the other side speaks.
-    theirs: VersionRange,
     next: Arc<AtomicU64>,
     /// See [`round_trip`](Self::round_trip). In microseconds.
     fastest: Arc<AtomicU64>,
@@ -141,8 +137,6 @@ impl<Q, A> Clone for Connection<Q, A> {
         Self {
             address: self.address.clone(),
             link: self.link,
-            protocol: self.protocol,
-            theirs: self.theirs,
             next: self.next.clone(),
             fastest: self.fastest.clone(),
             activity: self.activity.clone(),
@@ -183,7 +177,6 @@ where
         let (frames, greeting) =
             opened.map_err(|source| CallError::Connect { address: address.to_owned(), source })?;
         let parts = frames.into_parts();
-        let (protocol, theirs) = (parts.codec.protocol(), parts.codec.theirs());
         let (from, to) = tokio::io::split(parts.io);
         // Start with what was received together with the hello.
         let activity = Arc::<Mutex<Activity>>::default();
@@ -200,8 +193,6 @@ where
         Ok(Self {
             address: address.into(),
             link,
-            protocol,
-            theirs,
             next: Arc::new(AtomicU64::new(0)),
             fastest: Arc::new(AtomicU64::new(greeting.as_micros() as u64)),
             activity,
@@ -240,7 +231,7 @@ where
         self.outgoing.send(Queued { frame, _written: None }).await.map_err(|_| self.lost())?;
         let answer = answer.await.map_err(|_| self.lost())?;
         self.fastest.fetch_min(sent.elapsed().as_micros() as u64, Ordering::Relaxed);
-        answer.map_err(|source| self.unsupported(source))
+        answer.map_err(|source| CallError::Unsupported { address: self.address.to_string(), source })
     }
 
     /// The distance of the other side: the shortest time in which it has answered, its hello included.
@@ -281,22 +272,6 @@ where
         veil_env::debug!(address = %self.address, "dead connection closed");
         self.tasks.iter().for_each(AbortHandle::abort);
         self.waiting.lock().take();
-    }
-
-    /// Checks that the connection speaks this version of the protocol, or a later one. Call this before a request that
-    /// an earlier version does not have: a program without negotiation would close the connection, with all its requests.
-    ///
-    /// # Errors
-    /// [`CallError::Unsupported`] if it does not.
-    pub fn require(&self, protocol: u16) -> Result<(), CallError> {
-        match protocol <= self.protocol {
-            true => Ok(()),
-            false => Err(self.unsupported(Unsupported { speaks: self.theirs })),
-        }
-    }
-
-    fn unsupported(&self, source: Unsupported) -> CallError {
-        CallError::Unsupported { address: self.address.to_string(), source }
     }
 
     /// Whether the connection has ended.

@@ -16,12 +16,6 @@ use veil_types::{
     },
 };
 
-/// The version that every [`Hello`] names, and the only one that programs without negotiation speak. See
-/// [`Link::protocols`] for the others.
-pub const PROTOCOL_VERSION: u16 = 12;
-/// The first version that is negotiated, and in which a request can be [`Unsupported`].
-pub const NEGOTIATED: u16 = 13;
-
 /// Maximum size of a frame from a client, bytes: an original and its description.
 pub const CLIENT_REQUEST_LIMIT: usize = 17 << 20;
 /// Maximum size of a frame to a client, bytes: a sealed image is several times as large as its original.
@@ -36,17 +30,17 @@ pub const PEER_ANSWER_LIMIT: usize = 264 << 10;
 const HELLO_LIMIT: usize = 64;
 
 const MAGIC: [u8; 4] = *b"VEIL";
-/// In a hello, [`PROTOCOL_VERSION`] in three bytes where one would do. Programs without negotiation accept no other
-/// number and no further field, but they read this as that number. To all others it says that a range follows.
-const NEGOTIATES: [u8; 3] = [251, PROTOCOL_VERSION as u8, 0];
+/// The number in every hello: the last version of the protocol that was not negotiated.
+const HELLO_VERSION: u16 = 12;
+/// That number in three bytes where one would do, which says that a range of versions follows.
+const NEGOTIATES: [u8; 3] = [251, HELLO_VERSION as u8, 0];
 
 /// The first frame in each direction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hello {
+#[derive(Deserialize)]
+struct Hello {
     magic: [u8; 4],
     version: u16,
-    /// The purpose of the connection.
-    pub link: Link,
+    link: Link,
 }
 
 /// The purpose of a connection. Each has its own ports and limits.
@@ -61,14 +55,13 @@ pub enum Link {
 }
 
 impl Link {
-    /// The versions of the protocol that this program speaks on such a link.
+    /// The versions of the protocol that this program speaks on such a link: its own, and that of the previous release.
     pub const fn protocols(self) -> VersionRange {
-        let newest = match self {
-            Self::Client => 18,
-            Self::Cluster => 14,
-            Self::Peer => 13,
-        };
-        VersionRange { oldest: PROTOCOL_VERSION, newest }
+        match self {
+            Self::Client => VersionRange { oldest: 17, newest: 18 },
+            Self::Cluster => VersionRange::only(14),
+            Self::Peer => VersionRange::only(13),
+        }
     }
 
     /// Maximum size of a request, bytes.
@@ -111,12 +104,21 @@ pub enum WireError {
     /// The other side does not send a hello.
     #[error("the other side does not speak Veil's protocol")]
     NotVeil,
-    /// The two sides have no version of the protocol in common.
+    /// The other side is older than the previous release.
     #[error(
-        "the other side speaks protocol version {theirs}, which this program does not: --version lists its own"
+        "the other side speaks protocol {theirs}, which is older than the previous release: upgrade it. \
+         A cluster of that release takes a stop: stop all nodes, and then start them with the new program"
     )]
-    Version {
-        /// The other side's version; the nearest one, if it speaks several.
+    TooOld {
+        /// The other side's newest version.
+        theirs: u16,
+    },
+    /// The other side no longer speaks any version of this program.
+    #[error(
+        "the other side speaks protocol {theirs} or later, which this program does not: upgrade this program"
+    )]
+    TooNew {
+        /// The other side's oldest version.
         theirs: u16,
     },
     /// The other side expects another purpose: a client may have used the cluster port, or a node the client
@@ -156,8 +158,8 @@ pub struct Unsupported {
 /// A stream that is split into frames.
 pub type FrameStream = Framed<BoxedStream, FrameCodec>;
 
-/// Exchanges hellos, agrees on the newest [version](FrameCodec::protocol) that both sides speak, and then allows frames up
-/// to the maximum size of answers. Both sides call this.
+/// Exchanges hellos, checks that both sides have a version in common, and then allows frames up to the maximum size of
+/// answers. Both sides call this.
 ///
 /// # Errors
 /// If the connection breaks, or the other side has another protocol or purpose, or no version in common.
@@ -169,24 +171,23 @@ pub async fn handshake(stream: BoxedStream, link: Link) -> Result<FrameStream, W
     if hello.magic != MAGIC {
         return Err(WireError::NotVeil);
     }
-    if hello.version != PROTOCOL_VERSION {
-        return Err(WireError::Version { theirs: hello.version });
+    if !answer[MAGIC.len()..].starts_with(&NEGOTIATES) {
+        return Err(WireError::TooOld { theirs: hello.version });
     }
     if hello.link != link {
         return Err(WireError::Link { ours: link, theirs: hello.link });
     }
-    let (ours, mut theirs) = (link.protocols(), VersionRange::only(hello.version));
-    if answer[MAGIC.len()..].starts_with(&NEGOTIATES) {
-        frames.send(to_frame(&ours)?).await?;
-        // Later versions may say more after their range.
-        let offer = greeting(&mut frames).await?;
-        theirs = untrusted::decode_first(&mut &offer[..]).map_err(|_| WireError::NotVeil)?;
+    let ours = link.protocols();
+    frames.send(to_frame(&ours)?).await?;
+    // Later versions may say more after their range.
+    let offer = greeting(&mut frames).await?;
+    let theirs: VersionRange = untrusted::decode_first(&mut &offer[..]).map_err(|_| WireError::NotVeil)?;
+    if theirs.newest < ours.oldest {
+        return Err(WireError::TooOld { theirs: theirs.newest });
     }
-    let Some(protocol) = ours.newest_common(theirs) else {
-        let theirs = if theirs.oldest > ours.newest { theirs.oldest } else { theirs.newest };
-        return Err(WireError::Version { theirs });
-    };
-    frames.codec_mut().agree(protocol, theirs);
+    if theirs.oldest > ours.newest {
+        return Err(WireError::TooNew { theirs: theirs.oldest });
+    }
     frames.codec_mut().set_limit(link.answer_limit());
     Ok(frames)
 }
@@ -204,7 +205,7 @@ pub(crate) const UNSUPPORTED: u64 = 1 << 63;
 /// Added to the number of a ping.
 pub(crate) const PING: u64 = 1 << 62;
 
-/// A request of a variant that will never exist. Every release that negotiates answers it at once with [`Unsupported`].
+/// A request of a variant that will never exist. It is answered at once with [`Unsupported`].
 pub(crate) fn ping_frame(link: Link, number: u64) -> Result<Bytes, CodecError> {
     const VARIANT: u32 = 249;
     let id = number | PING;
@@ -246,13 +247,6 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn golden_bytes_of_the_first_frame() {
-        let hello = Hello { magic: MAGIC, version: PROTOCOL_VERSION, link: Link::Cluster };
-        assert_eq!(to_frame(&hello).unwrap(), &b"VEIL\x0c\x01"[..]);
-        assert_eq!(to_frame(&Hello { link: Link::Peer, ..hello }).unwrap(), &b"VEIL\x0c\x02"[..]);
-    }
-
     #[tokio::test]
     async fn both_sides_agree_on_link_and_version() {
         let (near, far) = tokio::io::duplex(256);
@@ -276,43 +270,52 @@ mod tests {
         }
     }
 
-    /// What a client's handshake gives if the other side sends these bytes, and what it sends itself.
-    async fn greeted_by(theirs: &[u8]) -> (Result<u16, WireError>, Vec<u8>) {
+    /// What a handshake gives if the other side sends these bytes, and what it sends itself.
+    async fn greeted_by(link: Link, theirs: &[u8]) -> (Result<(), WireError>, Vec<u8>) {
         let (mut near, far) = tokio::io::duplex(256);
         near.write_all(theirs).await.unwrap();
-        let agreed = handshake(Box::new(far), Link::Client).await.map(|frames| frames.codec().protocol());
+        let agreed = handshake(Box::new(far), link).await.map(drop);
         let mut ours = Vec::new();
         near.read_to_end(&mut ours).await.unwrap();
         (agreed, ours)
     }
 
-    const HELLO: &[u8] = b"\0\0\0\x08VEIL\xfb\x0c\0\0";
-
-    #[tokio::test]
-    async fn a_program_without_negotiation_gets_its_own_hello_and_nothing_more() {
-        let released = b"\0\0\0\x06VEIL\x0c\0";
-        let (agreed, ours) = greeted_by(released).await;
-        assert_eq!((agreed.unwrap(), &ours[..]), (12, HELLO));
-        assert_eq!(from_frame::<Hello>(&ours[HEAD..]), from_frame(&released[HEAD..]));
+    /// A hello, and the frame with the versions.
+    fn opening(link: u8, offer: &[u8]) -> Vec<u8> {
+        [b"\0\0\0\x08VEIL\xfb\x0c\0", &[link][..], &head_of(offer.len()), offer].concat()
     }
 
     #[tokio::test]
-    async fn the_newest_common_version_is_spoken_and_a_longer_offer_is_understood() {
-        let newest = Link::Client.protocols().newest;
-        for (offer, expected) in [(&b"\0\0\0\x02\x0b\x0c"[..], 12), (b"\0\0\0\x03\x0d\x63\x07", newest)] {
-            let (agreed, ours) = greeted_by(&[HELLO, offer].concat()).await;
-            assert_eq!(agreed.unwrap(), expected);
-            assert_eq!(ours, [HELLO, &[0, 0, 0, 2, 12, newest as u8]].concat());
+    async fn the_previous_release_and_a_longer_offer_are_understood() {
+        for (link, number, theirs, ours) in [
+            (Link::Client, 0, &[12, 17][..], [17, 18]),
+            (Link::Cluster, 1, &[12, 14], [14, 14]),
+            (Link::Peer, 2, &[12, 13], [13, 13]),
+            (Link::Client, 0, &[18, 99, 7], [17, 18]),
+        ] {
+            let (agreed, sent) = greeted_by(link, &opening(number, theirs)).await;
+            agreed.unwrap();
+            assert_eq!(sent, opening(number, &ours));
         }
     }
 
     #[tokio::test]
-    async fn a_version_outside_of_the_range_is_named() {
-        for (sent, named) in
-            [(b"\0\0\0\x06VEIL\x06\0".to_vec(), 6), ([HELLO, b"\0\0\0\x02\x62\x63"].concat(), 98)]
-        {
-            let (refused, _) = greeted_by(&sent).await;
-            assert!(matches!(refused, Err(WireError::Version { theirs }) if theirs == named), "{refused:?}");
+    async fn an_earlier_release_is_refused_with_the_advice_to_stop() {
+        for (link, sent, named) in [
+            (Link::Client, b"\0\0\0\x06VEIL\x06\0".to_vec(), 6),
+            (Link::Client, opening(0, &[12, 16]), 16),
+            (Link::Cluster, b"\0\0\0\x06VEIL\x0c\x01".to_vec(), 12),
+            (Link::Peer, b"\0\0\0\x06VEIL\x0c\x02".to_vec(), 12),
+        ] {
+            let refused = greeted_by(link, &sent).await.0.unwrap_err();
+            assert!(matches!(refused, WireError::TooOld { theirs } if theirs == named), "{refused:?}");
+            assert!(refused.to_string().contains("stop all nodes"), "{refused}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_much_later_release_is_named() {
+        let (refused, _) = greeted_by(Link::Client, &opening(0, &[98, 99])).await;
+        assert!(matches!(refused, Err(WireError::TooNew { theirs: 98 })), "{refused:?}");
     }
 }

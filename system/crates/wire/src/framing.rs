@@ -8,7 +8,6 @@ use std::{io, time::Duration};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::time::Instant;
 use tokio_util::codec::{Decoder, Encoder};
-use veil_types::VersionRange;
 
 /// Size of the length field, bytes.
 pub const HEAD: usize = 4;
@@ -25,9 +24,6 @@ pub struct FrameCodec {
     limit: usize,
     /// The progress of the current frame.
     arriving: Option<Arriving>,
-    protocol: u16,
-    /// The versions that the other side speaks.
-    theirs: VersionRange,
 }
 
 /// A frame that is incomplete.
@@ -41,20 +37,7 @@ struct Arriving {
 impl FrameCodec {
     /// Accepts frames of up to `limit` bytes.
     pub fn up_to(limit: usize) -> Self {
-        Self { limit, arriving: None, protocol: 0, theirs: VersionRange::only(0) }
-    }
-
-    /// The version of the protocol on which the handshake has agreed; 0 before that.
-    pub fn protocol(&self) -> u16 {
-        self.protocol
-    }
-
-    pub(crate) fn theirs(&self) -> VersionRange {
-        self.theirs
-    }
-
-    pub(crate) fn agree(&mut self, protocol: u16, theirs: VersionRange) {
-        (self.protocol, self.theirs) = (protocol, theirs);
+        Self { limit, arriving: None }
     }
 
     /// Changes the maximum length of a frame, bytes.

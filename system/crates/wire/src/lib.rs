@@ -1,6 +1,6 @@
 //! Connections between processes, and the messages on them.
 //!
-//! A connection starts with a [`Hello`](frame::Hello) in each direction, and agrees on a version. Then both sides
+//! A connection starts with a [handshake](frame::handshake), which compares the versions. Then both sides
 //! send length-prefixed bincode frames, each with the number of its request, so that answers may arrive in any order. [`tls`]
 //! wraps the streams of a [`Network`](veil_env::network::Network); no other module depends on the
 //! transport.

@@ -39,7 +39,7 @@ type Opened<Q, A> = Result<Connection<Q, A>, CallError>;
 
 struct SlotState<Q, A> {
     connection: Option<Watched<Q, A>>,
-    failed: Option<(Instant, String)>,
+    failed: Option<(Instant, WireError)>,
     /// Attempts to open it, each with its number. A new one begins beside the others, because these may have been lost.
     opening: JoinSet<(u64, Opened<Q, A>)>,
     /// The number of the latest attempt, and when it began if it is still going on.
@@ -87,6 +87,14 @@ where
     }
 }
 
+/// An error for further callers. Errors cannot be cloned, so only the one that callers act on keeps its type.
+fn copy_of(error: &WireError) -> WireError {
+    match *error {
+        WireError::TooOld { theirs } => WireError::TooOld { theirs },
+        _ => WireError::Dial(std::io::Error::other(error.to_string())),
+    }
+}
+
 /// All connections to one address.
 type Slots<Q, A> = Arc<Vec<Slot<Q, A>>>;
 
@@ -130,8 +138,7 @@ where
         if let Some((when, reason)) = &state.failed
             && *when >= asked
         {
-            let source = WireError::Dial(std::io::Error::other(reason.clone()));
-            return Err(CallError::Connect { address: address.to_owned(), source });
+            return Err(CallError::Connect { address: address.to_owned(), source: copy_of(reason) });
         }
         // Boxed, because it is rarely needed and would make the future of every request much larger.
         match Box::pin(state.open((&self.network, self.link), address, (asked, timeout))).await {
@@ -144,11 +151,9 @@ where
             // The attempts go on, and the next caller may have more time.
             Err(silent @ CallError::Connect { source: WireError::Silent(_), .. }) => Err(silent),
             Err(error) => {
-                let reason = match &error {
-                    CallError::Connect { source, .. } => source.to_string(),
-                    other => other.to_string(),
-                };
-                state.failed = Some((Instant::now(), reason));
+                if let CallError::Connect { source, .. } = &error {
+                    state.failed = Some((Instant::now(), copy_of(source)));
+                }
                 Err(error)
             }
         }

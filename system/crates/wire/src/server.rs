@@ -82,8 +82,6 @@ pub struct Caller {
     pub standing: Standing,
     /// The number of the connection, unique within this process.
     pub connection: u64,
-    /// The version of the protocol on the connection. An answer may only have variants that this version knows.
-    pub protocol: u16,
     conduct: Arc<Conduct>,
 }
 

@@ -8,7 +8,7 @@ use std::{
 use anyhow::Context;
 use serde_json::{Value, json};
 use veil_crypto::identity::{AuthorityPem, ClusterKeys};
-use veil_directory::extension::dump::FullDump;
+use veil_directory::Backup;
 use veil_env::files::text::take;
 use veil_types::{Member, NodeId, StoredFormat};
 
@@ -41,9 +41,8 @@ pub(super) struct Archive {
 
 impl Archive {
     /// The directory. Fails unless it can be loaded, and the keys open all of its images.
-    pub(super) fn directory(&self) -> anyhow::Result<FullDump> {
-        let dump = FullDump::parse(&self.dump).context(DUMP)?;
-        let backup = &dump.base;
+    pub(super) fn directory(&self) -> anyhow::Result<Backup> {
+        let backup = Backup::parse(&self.dump).context(DUMP)?;
         let ring = self.keys.ring();
         let opens = backup
             .images
@@ -53,7 +52,7 @@ impl Archive {
             opens && ring.numbers().any(|number| number == backup.settings.wrapping_key),
             "{CLUSTER_KEY} lacks a key that the cluster uses: copy the file from a running node"
         );
-        Ok(dump)
+        Ok(backup)
     }
 
     pub(super) fn write(&self, to: impl Write) -> std::io::Result<()> {

@@ -51,7 +51,7 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     configs.retain(|id, _| members.iter().any(|member| member.id == *id));
     let (dump, dumped) = loadable_dump(&client, timeout).await?;
     let archive = Archive { authority, keys, members, configs, dump };
-    let directory = archive.directory()?.base;
+    let directory = archive.directory()?;
     let (users, images, consistent) = (directory.users.len(), directory.images.len(), dumped.consistent);
     let newest_ms = directory.users.iter().map(|user| user.registered_ms).max().unwrap_or(0);
     // It may lack somebody who registered while it was read.
@@ -69,14 +69,11 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
         json!({ "file": in_json(output.path()), "users": users, "images": images, "consistent": consistent });
     let stream = output.beside();
     output.finish()?;
-    match client.execute(RecordBackup(state)).timeout(timeout).await {
-        Err(error) if !error.needs_upgrade() => {
-            complain(format_args!(
-                "the backup is complete, but users are not told of it: {}",
-                with_causes(&error)
-            ));
-        }
-        _ => {}
+    if let Err(error) = client.execute(RecordBackup(state)).timeout(timeout).await {
+        complain(format_args!(
+            "the backup is complete, but users are not told of it: {}",
+            with_causes(&error)
+        ));
     }
     if users == 0 {
         complain(

@@ -78,7 +78,7 @@ pub(super) fn recover(RecoverArgs { config, yes, views, json }: &RecoverArgs) ->
     };
     folder.claim(config.id).with_context(name)?;
     let fresh = DiskId::new(system_clock()(), Entropy::from_system().bits());
-    survivor.recover_after(fresh, &entries).with_context(name)?;
+    survivor.recover(fresh, &entries).with_context(name)?;
     let SurvivorContents { last, term, committed, at_ms, users, images } = contents;
     let report = json!({
         "id": config.id, "last": last, "term": term, "committed": committed, "at_ms": at_ms,

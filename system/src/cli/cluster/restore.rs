@@ -26,10 +26,7 @@ use tracing::{
 use veil_client::Client;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
-use veil_directory::{
-    CLUSTER_VERSIONS,
-    extension::{dump::FullDump, hold::OldViews},
-};
+use veil_directory::{Backup, extension::hold::OldViews};
 use veil_env::{
     Entropy,
     disk::Folder,
@@ -39,7 +36,7 @@ use veil_env::{
 };
 use veil_node::{Environment, Node, SharedKeys, record_founding};
 use veil_types::Member;
-use veil_user::load_dump;
+use veil_user::load_directory;
 
 use super::{
     MadeArgs, NodeAddresses, all_in_json,
@@ -89,8 +86,8 @@ pub(super) async fn run(
     };
     let archive = archive.with_context(|| shown(&file))?;
     let directory = archive.directory().with_context(|| shown(&file))?;
-    let users = directory.base.users.len();
-    let images = directory.base.images.len();
+    let users = directory.users.len();
+    let images = directory.images.len();
     let mut nodes: Vec<_> = match hosts.is_empty() {
         true => archive.members.iter().map(at_its_address).collect(),
         false => NodeAddresses::on_each(&hosts)?,
@@ -166,7 +163,7 @@ pub(super) async fn verify(bytes: &[u8], parent: &Path) -> anyhow::Result<()> {
 async fn fill(
     folder: &Path,
     archive: &Archive,
-    directory: FullDump,
+    directory: Backup,
     nodes: &[NodeAddresses],
     has_same_addresses: bool,
     validity: Validity,
@@ -253,7 +250,7 @@ fn keep_http(earlier: &Table, config: &mut Table) {
 async fn load(
     configs: Vec<NodeConfig>,
     keys: &ClusterKeys,
-    directory: FullDump,
+    directory: Backup,
     views: OldViews,
     log: Dispatch,
 ) -> anyhow::Result<()> {
@@ -278,23 +275,12 @@ async fn load(
     }
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
     let loaded = async {
-        timeout(TIMEOUT, until_upgraded(&client)).await.context("the nodes have not formed a cluster")??;
-        load_dump(&client, directory, false, views, TIMEOUT).with_subscriber(log).await?;
+        load_directory(&client, directory, false, views, TIMEOUT).with_subscriber(log).await?;
         timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
     };
     let loaded = loaded.await;
     join_all(nodes.into_iter().map(Node::stop)).await;
     loaded
-}
-
-/// A new cluster begins with the first cluster version, which refuses later kinds of records.
-async fn until_upgraded(client: &Client) -> anyhow::Result<()> {
-    for address in client.nodes() {
-        while client.node(address).versions(TIMEOUT).await?.cluster < CLUSTER_VERSIONS.newest {
-            sleep(Duration::from_millis(20)).await;
-        }
-    }
-    Ok(())
 }
 
 /// Waits until every node has what any of them has applied, and not only a majority.

@@ -345,7 +345,7 @@ async fn show(of: &Named) -> anyhow::Result<()> {
             })
         });
         let viewers = Value::from_iter(rows);
-        let id = me.album_id(&album).await?.map(|id| id.to_string());
+        let id = me.album_id(&album).await?.to_string();
         return Ok(say_json(&json!({
             "album": album.name, "id": id, "images": album.images(), "viewers": viewers, "still_open_to": access.users(),
         }))?);

@@ -6,9 +6,9 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use veil_client::Client;
-use veil_directory::extension::dump::FullDump;
+use veil_directory::Backup;
 use veil_env::files::Readers;
-use veil_user::{Dumped, LoadError, Loaded, dump_directory, load_dump};
+use veil_user::{Dumped, LoadError, Loaded, dump_directory, load_directory};
 
 use crate::cli::{
     ClusterArgs,
@@ -110,8 +110,8 @@ pub(crate) async fn loadable_dump(client: &Client, timeout: Duration) -> anyhow:
         if dumped.consistent {
             return Ok((bytes, dumped));
         }
-        let mut directory = FullDump::parse(&bytes)?;
-        directory.base.fit_limits();
+        let mut directory = Backup::parse(&bytes)?;
+        directory.fit_limits();
         match directory.into_portions() {
             Ok(_) => return Ok((bytes, dumped)),
             Err(_) if attempt < ATTEMPTS => attempt += 1,
@@ -126,9 +126,9 @@ async fn load(LoadArgs { file, resume, views, cluster }: LoadArgs) -> anyhow::Re
     let name = || shown(&file);
     let json = read_file(&file, DUMP_LIMIT)?;
     let backup =
-        FullDump::parse(veil_types::text::decode(&json).with_context(name)?.as_bytes()).with_context(name)?;
+        Backup::parse(veil_types::text::decode(&json).with_context(name)?.as_bytes()).with_context(name)?;
     drop(json);
-    let loaded = load_dump(&cluster.client()?, backup, resume, views.chosen(), cluster.timeout).await;
+    let loaded = load_directory(&cluster.client()?, backup, resume, views.chosen(), cluster.timeout).await;
     let Loaded { records, restored } = match loaded {
         Err(LoadError::NotEmpty { what }) => anyhow::bail!(
             "the directory already has {what}: load a dump into an empty one, or continue with --resume"

@@ -11,7 +11,6 @@ use veil_user::{DeviceList, Revocation, short_id};
 use super::account::span;
 use crate::cli::{
     args::{password::PasswordArgs, session::UserArgs},
-    complain,
     images::queue::or_queue,
     say, say_json,
     terminal::escape::one_line,
@@ -86,11 +85,6 @@ async fn list(who: &UserArgs) -> anyhow::Result<()> {
             short_id(*id),
             one_line(&record.name)
         ))?;
-    }
-    if account.has_password.is_none() {
-        complain(
-            "until the cluster is upgraded, devices without a session are not listed. Any lock-out covers them too",
-        );
     }
     Ok(())
 }

@@ -130,9 +130,7 @@ async fn cache_after_many_writes(cluster: &Cluster) -> u64 {
 }
 
 #[test_support::simulated]
-async fn nodes_forget_acknowledged_answers_once_the_cluster_version_allows_it() {
-    let newest = Cluster::start(3, RaftConfig::default()).await;
-    let held = Cluster::held(3, RaftConfig::default(), BTreeMap::from([(2, 2)])).await;
-    let sizes = [cache_after_many_writes(&newest).await, cache_after_many_writes(&held).await];
-    assert!(sizes[0] < 1_024 * 140 && sizes[1] > 3_000 * 128, "{sizes:?}");
+async fn nodes_forget_acknowledged_answers() {
+    let size = cache_after_many_writes(&Cluster::start(3, RaftConfig::default()).await).await;
+    assert!(size < 1_024 * 140, "{size}");
 }

@@ -20,7 +20,7 @@ fn open(cluster: &Cluster, id: u64) -> Result<Survivor, RecoverError> {
 
 /// Makes a stopped node the only member.
 fn recover(cluster: &Cluster, id: u64) {
-    open(cluster, id).unwrap().recover(DiskId::new(7, 7)).unwrap();
+    open(cluster, id).unwrap().recover(DiskId::new(7, 7), &[]).unwrap();
 }
 
 /// The names of `count` users.

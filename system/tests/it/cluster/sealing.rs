@@ -8,7 +8,7 @@ use veil_crypto::{
     identity::Password,
     seal::{SealedFile, has_location},
 };
-use veil_directory::{Refusal, SetGrant};
+use veil_directory::Refusal;
 use veil_election::balance::{TaskRecord, TaskState};
 use veil_node::RaftConfig;
 use veil_types::UserName;
@@ -127,24 +127,4 @@ async fn the_coordinator_knows_who_sealed_what_until_the_client_has_it() {
     };
     assert_eq!(task.state, TaskState::Acknowledged);
     assert!(cluster.nodes.contains_key(&task.worker), "{task:?}");
-}
-
-#[test_support::simulated]
-async fn approving_an_album_leaves_out_a_photo_that_may_have_been_taken_back() {
-    // This version does not record why a grant has ended.
-    let cluster = Cluster::held(1, RaftConfig::default(), [(1, 2)].into()).await;
-    let client = cluster.client();
-    let ((one, _folder), (two, _other)) = (device(&client), device(&client));
-    let (anna, ben) = (registered(one, &name("anna")).await, registered(two, &name("ben")).await);
-    let new = NewImage { title: "Trip › lake".to_owned(), ..for_ben(&anna.user) };
-    let image = anna.client.seal_image(new, photo()).await.unwrap().image;
-    ben.client.open_view(name("ben"), image).await.unwrap();
-    // As on another device.
-    let revocation = SetGrant { owner: name("anna"), image, viewer: name("ben"), views: 0 };
-    anna.client.set_grant(revocation).await.unwrap();
-    let request = ben.album_request(&ben.albums().await.unwrap()[0], 3, "").unwrap();
-    ben.submit(request, drop).await.unwrap();
-    let approval = anna.approval(image, &ben.user, None).await.unwrap();
-    assert_eq!(approval.uncertain, 1);
-    assert!(approval.changes.iter().all(|change| change.granted_image().is_none()));
 }

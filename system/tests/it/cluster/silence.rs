@@ -15,10 +15,7 @@ use veil_wire::{
     frame::Link,
 };
 
-use super::{
-    harness::{Cluster, TIMEOUT, Writer, alarmed, join, leader, member, name, register, soon},
-    wires::Wires,
-};
+use super::harness::{Cluster, TIMEOUT, Writer, alarmed, join, leader, member, name, register, soon};
 
 /// After this long without a stall, the nodes use their shortest timeout.
 const CALM: Duration = Duration::from_secs(60);
@@ -38,15 +35,14 @@ struct Scene {
 
 impl Scene {
     async fn calm() -> Self {
-        Self::of(3, RaftConfig::default(), ms(2), None).await
+        Self::of(3, RaftConfig::default(), ms(2)).await
     }
 
-    /// Nodes that are this far apart and have been idle for long. One of them may be `old`.
-    async fn of(size: u64, raft: RaftConfig, round_trip: Duration, old: Option<u64>) -> Self {
+    /// Nodes that are this far apart and have been idle for long.
+    async fn of(size: u64, raft: RaftConfig, round_trip: Duration) -> Self {
         let cluster = Cluster::start(size, raft).await;
         let anna = join(&cluster.client(), "anna").await;
         cluster.wires.set_round_trip(round_trip);
-        old.into_iter().for_each(|id| cluster.wires.make_old(id));
         for (from, to) in (1..=size).flat_map(|from| (1..=size).map(move |to| (from, to))) {
             cluster.wires.close(from, to);
         }
@@ -123,7 +119,7 @@ impl Scene {
 }
 
 async fn replaced_for_a_waiting_user(size: u64, round_trip: Duration, idle: Duration) {
-    let scene = Scene::of(size, RaftConfig::default(), round_trip, None).await;
+    let scene = Scene::of(size, RaftConfig::default(), round_trip).await;
     scene.work().await;
     sleep(idle).await;
     assert_eq!(scene.anna.leader().await.unwrap().0, scene.term, "elected without a fault");
@@ -142,7 +138,7 @@ async fn a_user_of_a_busy_cluster_waits_six_round_trips_and_40_ms_for_a_silent_l
 #[test_support::simulated]
 async fn a_new_leader_commits_in_one_round_trip_however_many_terms_its_log_has() {
     let round_trip = ms(80);
-    let Scene { cluster, anna, .. } = Scene::of(3, RaftConfig::default(), round_trip, None).await;
+    let Scene { cluster, anna, .. } = Scene::of(3, RaftConfig::default(), round_trip).await;
     register(&anna, "ben", soon()).await.unwrap();
     let write = async || anna.block_user(Block { user: name("anna"), blocked: name("ben") }).await;
     for term in 0..4 {
@@ -247,7 +243,7 @@ async fn followers_whose_turns_overlap_need_one_term() {
 
 #[test_support::simulated]
 async fn a_long_lease_stays_long() {
-    let scene = Scene::of(3, RaftConfig { lease: ms(600), ..RaftConfig::default() }, ms(2), None).await;
+    let scene = Scene::of(3, RaftConfig { lease: ms(600), ..RaftConfig::default() }, ms(2)).await;
     assert!(scene.survives_complaints(None, ms(400)).await);
 }
 
@@ -277,34 +273,8 @@ async fn a_sudden_stall_costs_one_election_at_most() {
 }
 
 #[test_support::simulated]
-async fn with_an_older_member_heartbeats_go_on_and_the_lease_decides() {
-    for old in [1, 2] {
-        let scene = Scene::of(3, RaftConfig::default(), ms(2), Some(old)).await;
-        assert_eq!(scene.leader, 1);
-        assert!(scene.writes_a_second().await > 200);
-        assert!(scene.survives_complaints(None, ms(100)).await, "node {old} is old");
-        scene.cluster.wires.cut_off(scene.leader);
-        assert!(scene.wait_of_a_user().await <= ms(200) + SYNCS);
-    }
-}
-
-#[test_support::simulated]
-async fn an_older_client_of_an_idle_cluster_waits_for_its_second_attempt_and_the_lease() {
-    let scene = Scene::calm().await;
-    let wires = Wires::new(scene.cluster.network.clone());
-    wires.make_old(0);
-    let old = Client::new(wires.of(0), vec![member(1).client], 1).unwrap();
-    sleep(ms(100)).await;
-    scene.cluster.wires.cut_off(scene.leader);
-    let began = Instant::now();
-    register(&old, "ben", soon()).await.unwrap();
-    let waited = began.elapsed();
-    assert!((ms(200)..ms(330) + SYNCS).contains(&waited), "{waited:?}");
-}
-
-#[test_support::simulated]
 async fn a_node_tells_its_round_trips_and_timeouts() {
-    let scene = Scene::of(3, RaftConfig::default(), ms(80), None).await;
+    let scene = Scene::of(3, RaftConfig::default(), ms(80)).await;
     let timing = scene.anna.node(&member(1).client).timing(TIMEOUT).await.unwrap();
     let round_trips: Vec<_> = timing.round_trips_us.iter().map(|(node, us)| (*node, us / 1_000)).collect();
     assert_eq!(round_trips, [(2, 80), (3, 80)]);
@@ -313,7 +283,7 @@ async fn a_node_tells_its_round_trips_and_timeouts() {
 }
 
 #[test_support::simulated]
-async fn a_cluster_that_cannot_serve_says_so_to_those_who_know_the_alarm() {
+async fn a_cluster_that_cannot_serve_says_so() {
     let Scene { cluster, anna, leader, .. } = Scene::calm().await;
     (1..=3).for_each(|id| cluster.wires.cut_off(id));
     for id in 1..=3 {
@@ -326,10 +296,5 @@ async fn a_cluster_that_cannot_serve_says_so_to_those_who_know_the_alarm() {
         alarmed(&anna, &cluster, id, None).await;
     }
     anna.list(name("anna"), None).deadline(soon()).await.unwrap();
-    // The alarm of node 3 goes on, but an older client could not read it.
-    let wires = Wires::new(cluster.network.clone());
-    wires.make_old(0);
-    let old = Client::new(wires.of(0), vec![member(3).client], 1).unwrap();
-    assert_eq!(old.node(&member(3).client).status(TIMEOUT).await.unwrap().alarms, []);
     alarmed(&anna, &cluster, 3, Some(Alarm::NotServing)).await;
 }

@@ -31,8 +31,6 @@ struct State {
     near: HashSet<Way>,
     /// The bandwidth of each connection of a node, bytes per second.
     bandwidths: HashMap<u64, f64>,
-    /// Nodes that speak protocol 13 at most.
-    old: HashSet<u64>,
     /// How often something was sent.
     writes: usize,
 }
@@ -92,27 +90,9 @@ impl Wires {
         if state.near.contains(&way) { Duration::ZERO } else { state.round_trip }
     }
 
-    /// Limits the later connections of a node to protocol 13.
-    pub fn make_old(&self, id: u64) {
-        self.state.lock().old.insert(id);
-    }
-
     /// How often something was sent.
     pub fn writes(&self) -> usize {
         self.state.lock().writes
-    }
-
-    /// Counts what is sent after `before` bytes, and lowers the offer of a handshake if one side is old.
-    fn pass(&self, way: Way, before: usize, bytes: &mut [u8]) {
-        /// The last byte of the frame after the hello.
-        const NEWEST: usize = 17;
-        let mut state = self.state.lock();
-        state.writes += 1;
-        if let Some(newest) = NEWEST.checked_sub(before).and_then(|at| bytes.get_mut(at))
-            && (state.old.contains(&way.0) || state.old.contains(&way.1))
-        {
-            *newest = 13;
-        }
     }
 
     pub fn heal(&self, id: u64) {
@@ -142,10 +122,9 @@ impl Wires {
     ) {
         let (sender, mut under_way) = mpsc::channel(1_024);
         let reading = async {
-            let (sender, mut bytes, mut before) = (sender, vec![0; 64 << 10], 0);
+            let (sender, mut bytes) = (sender, vec![0; 64 << 10]);
             while let Ok(length @ 1..) = from.read(&mut bytes).await {
-                self.pass(way, before, &mut bytes[..length]);
-                before += length;
+                self.state.lock().writes += 1;
                 let due = Instant::now() + self.round_trip(way) / 2;
                 let _ = sender.send((due, bytes[..length].to_vec())).await;
             }

@@ -1,4 +1,4 @@
-//! What programs of protocol 12 have sent, recorded between `veil` and a node, and between two nodes.
+//! Frames that were recorded between `veil` and a node, and between two nodes. Only their hellos are outdated.
 //!
 //! A line is a frame in hexadecimal, from the caller (`>`) or to it (`<`). Each request is followed by its answer. Of
 //! a sealed picture, only the first bytes are kept.
@@ -19,7 +19,7 @@ use veil_node::{Environment, Node, NodeConfig, SharedKeys};
 use veil_types::Member;
 use veil_wire::{
     client::{Answer, Asked, Request},
-    frame::{Envelope, Hello, from_frame, head_of, to_frame},
+    frame::{Envelope, Link, from_frame, handshake, head_of, to_frame},
 };
 
 const CLIENT: &str = include_str!("client-12.txt");
@@ -83,9 +83,8 @@ async fn a_node_answers_a_recorded_client_as_the_recorded_node_did() {
     let _node = Node::start(config, environment).await.unwrap();
     Client::new(network.clone(), vec![member.client.clone()], 1).unwrap().leader().await.unwrap();
 
-    let mut stream = network.dial(&member.client).await.unwrap();
-    let [hello, expected] = &exchanges[0];
-    assert_eq!(from_frame::<Hello>(&exchange(&mut stream, hello).await), from_frame(expected));
+    let stream = network.dial(&member.client).await.unwrap();
+    let mut stream = handshake(stream, Link::Client).await.unwrap().into_inner();
     assert!(exchanges.len() > 10);
     for [request, expected] in &exchanges[1..] {
         let asked = read_exactly::<Asked>(request).request;

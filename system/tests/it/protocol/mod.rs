@@ -1,5 +1,4 @@
-//! Released programs understand this one: nothing that they send or store is encoded differently, and what they do not know
-//! is marked with its version.
+//! Nothing that releases send or store is encoded differently, and a new command is marked with its cluster version.
 
 mod conversation;
 mod tracer;
@@ -10,7 +9,7 @@ use ring::digest::{SHA256, digest};
 use serde::de::DeserializeOwned;
 use veil_consensus::raft::{ClusterAnswer, ClusterRequest};
 use veil_directory::{
-    CLUSTER_VERSIONS, Command,
+    CLUSTER_VERSIONS, Command, PREVIOUS_CLUSTER_VERSION,
     extension::{ExtensionCommand, ExtensionReply},
 };
 use veil_wire::{
@@ -77,24 +76,16 @@ fn released_versions_stay_as_they_are() {
 }
 
 #[test]
-fn requests_and_commands_know_the_versions_that_they_need() {
+fn commands_know_the_cluster_version_that_they_need() {
     let listed = listed();
-    let of = |lines: &BTreeSet<String>, version: fn(&Versions) -> u16| {
-        lines.iter().filter_map(|line| listed.get(line.as_str())).map(version).max().unwrap()
+    let of = |lines: &BTreeSet<String>| {
+        lines.iter().filter_map(|line| listed.get(line.as_str())).map(|versions| versions.1).max().unwrap()
     };
-    for (Asked { request, .. }, lines) in samples("Asked") {
-        assert_eq!(request.protocol(), of(&lines, |versions| versions.0), "Request::protocol of {request:?}");
-        assert!(request.protocol() <= Link::Client.protocols().newest, "Link::protocols lacks it");
-    }
     for (command, lines) in samples::<ExtensionCommand>("Action 250") {
-        assert_eq!(command.cluster_version(), of(&lines, |versions| versions.1), "the row of {command:?}");
+        assert_eq!(command.cluster_version(), of(&lines), "the row of {command:?}");
     }
     for (Command { action, .. }, lines) in samples("Command") {
-        assert_eq!(
-            action.cluster_version(),
-            of(&lines, |versions| versions.1),
-            "Action::cluster_version of {action:?}"
-        );
-        assert!(action.cluster_version() <= CLUSTER_VERSIONS.newest, "CLUSTER_VERSIONS lacks it");
+        assert!(of(&lines) <= PREVIOUS_CLUSTER_VERSION, "{action:?} belongs in the table of `extension`");
     }
+    assert_eq!(listed.values().max(), Some(&(Link::Client.protocols().newest, CLUSTER_VERSIONS.newest)));
 }

@@ -7,7 +7,7 @@ use veil_crypto::seal::SealedFile;
 use veil_peer::Library;
 use veil_user::{Home, LoggedIn, Sight, UserError};
 
-use super::{Cluster, FIRST, Release, SECOND, TIMEOUT, releases};
+use super::{Cluster, FIRST, Release, SECOND, THIRD, TIMEOUT, files, releases};
 
 /// The photos of the album, oldest first.
 const PHOTOS: [&str; 3] = ["lake.png", "party.png", "dot.webp"];
@@ -78,6 +78,24 @@ async fn an_album_with_a_webp_photo_opens_and_its_revoked_photo_stays_revoked() 
         assert_eq!(views_left(&ben).await, [5, 0, 5]);
         cluster.stop().await;
     }
+}
+
+/// That release did not record why a grant has ended, so only the device that revoked it knows.
+#[test_support::simulated]
+async fn approving_an_album_on_another_device_leaves_out_a_photo_that_may_have_been_taken_back() {
+    let release = Release::revive(THIRD);
+    let hints = files(&release.at("home-of-albums")).into_keys();
+    for hint in hints.filter(|path| path.extension().is_some_and(|ending| ending == "revoked")) {
+        fs::remove_file(hint).unwrap();
+    }
+    let mut cluster = started(&release, "albums").await;
+    let (anna, ben) = (cluster.user("anna").await, cluster.user("ben").await);
+    let image = anna.view_requests().await.unwrap()[0].0;
+    let approval = anna.approval(image, &ben.user, None).await.unwrap();
+    assert_eq!((approval.taken_back, approval.uncertain), (0, 1));
+    anna.submit_all(approval.changes, drop).await.unwrap();
+    assert_eq!(views_left(&ben).await, [5, 0, 5]);
+    cluster.stop().await;
 }
 
 #[test_support::simulated]

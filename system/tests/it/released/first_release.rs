@@ -150,7 +150,7 @@ async fn a_cluster_is_recovered_from_one_old_folder() {
     assert_eq!(files(&data), before);
     cluster.start(&[1]).await;
     cluster.stop().await;
-    open().unwrap().recover(DiskId::new(1, 1)).unwrap();
+    open().unwrap().recover(DiskId::new(1, 1), &[]).unwrap();
     cluster.start(&[1]).await;
     assert_eq!(cluster.views_left("ben").await, 9);
 }

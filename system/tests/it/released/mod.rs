@@ -238,8 +238,10 @@ impl Cluster {
         self.until_upgraded().await;
         let (mut now, released) = (Vec::new(), self.released_dump());
         dump_directory(&self.client, &mut now, TIMEOUT).await.unwrap();
-        let Backup { version, taken_ms, .. } = released;
-        assert_eq!(Backup { version, taken_ms, ..Backup::parse(&now).unwrap() }, released);
+        let now = Backup::parse(&now).unwrap();
+        // Early releases left these out of their dumps, and a restore adds its own record.
+        let (Backup { version, taken_ms, .. }, extensions) = (&released, released.extensions.clone());
+        assert_eq!(Backup { version: *version, taken_ms: *taken_ms, extensions, ..now }, released);
     }
 
     fn device(&self) -> Device {

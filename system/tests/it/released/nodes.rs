@@ -2,23 +2,27 @@
 
 use std::{
     fs,
+    sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
 
-use veil_client::Credential;
+use tokio::io::AsyncWriteExt as _;
+use veil_client::{Client, Credential};
 use veil_crypto::{
-    identity::Password,
+    identity::{KeyPair, Password},
     seal::{SealedFile, reveal},
 };
-use veil_directory::{Backup, MAX_ASKS_OF_ONE, MAX_NOTICES_OF_ONE, Notice};
+use veil_directory::{
+    Backup, CLUSTER_VERSIONS, MAX_ASKS_OF_ONE, MAX_NOTICES_OF_ONE, Notice, PREVIOUS_CLUSTER_VERSION,
+    extension::hold::OldViews,
+};
+use veil_env::network::Network as _;
 use veil_node::NodeConfig;
 use veil_types::ImageId;
 use veil_user::{Sight, UserError, load_directory};
 use veil_wire::tls::{AuthorityCertificate, Certificate, NodeTls};
 
-use veil_directory::extension::hold::OldViews;
-
-use super::{Cluster, FIRST, Release, TIMEOUT, releases};
+use super::{Cluster, FIRST, Release, TIMEOUT, address, releases};
 
 /// Opens the sealed lake, and returns how many views are left.
 pub async fn view(release: &Release, cluster: &Cluster, user: &str) -> Option<u32> {
@@ -69,6 +73,57 @@ async fn three_nodes_open_whole_and_agree() {
     }
 }
 
+async fn version_of_leader(client: &Client) -> u16 {
+    let (_, leader) = client.leader().await.unwrap();
+    client.node(&leader.client).versions(TIMEOUT).await.unwrap().cluster
+}
+
+#[test_support::simulated]
+async fn a_majority_serves_its_first_client_at_the_version_of_the_previous_release() {
+    for name in releases() {
+        let release = Release::revive(&name);
+        let mut cluster = release.cluster("three");
+        cluster.start(&[2, 3]).await;
+        cluster.user("anna").await.devices().await.unwrap();
+        assert_eq!(view(&release, &cluster, "ben").await, Some(1), "{name}");
+        assert_eq!(version_of_leader(&cluster.client).await, PREVIOUS_CLUSTER_VERSION, "{name}");
+        cluster.start(&[1]).await;
+        cluster.hash().await;
+        assert_eq!(version_of_leader(&cluster.client).await, CLUSTER_VERSIONS.newest, "{name}");
+        cluster.stop().await;
+    }
+}
+
+#[test_support::simulated]
+async fn a_node_from_before_the_previous_release_has_to_stop_and_the_errors_say_so() {
+    let release = Release::revive("ac55e338");
+    let mut cluster = release.cluster("three");
+    let mut listener = cluster.network.listen(&address(1)).await.unwrap();
+    let old = tokio::spawn(async move {
+        let mut streams = Vec::new();
+        loop {
+            let (mut stream, _) = listener.accept().await.unwrap().0.await.unwrap();
+            // Its hello, and the protocols 12 to 16.
+            drop(stream.write_all(b"\0\0\0\x08VEIL\xfb\x0c\0\0\0\0\0\x02\x0c\x10").await);
+            streams.push(stream);
+        }
+    });
+    cluster.start(&[2, 3]).await;
+    let register = async |id| {
+        let client = Client::new(Arc::new(cluster.network.clone()), vec![address(id)], 1).unwrap();
+        let key = KeyPair::from_seed([1; 32]).public();
+        client.register("zoe".parse().unwrap(), key, None).await.map_err(|error| error.to_string())
+    };
+    for (id, who) in [(1, "cannot reach 127.0.0.1:7101"), (2, "node 1 cannot be a member")] {
+        let error = register(id).await.unwrap_err();
+        assert!([who, "protocol 16", "stop all nodes"].iter().all(|words| error.contains(words)), "{error}");
+    }
+    assert_eq!(version_of_leader(&cluster.client).await, 4);
+    old.abort();
+    register(2).await.unwrap();
+    cluster.stop().await;
+}
+
 #[test_support::simulated]
 async fn a_dump_loads_whole_and_its_users_log_in() {
     for name in releases() {
@@ -103,11 +158,11 @@ fn a_dump_beyond_todays_limits_loses_only_the_surplus() {
         (record.number, record.posted.notice) = (number, Notice::Granted { image, owner, views_left: 1 });
     }
     inbox.last = count;
-    assert!(Backup::rehearse(&dump.clone().into_portions()).is_err());
+    assert!(dump.clone().into_portions().is_err());
     assert_eq!(dump.fit_limits(), (2, 1));
     let inbox = &dump.inboxes[0];
     assert_eq!((inbox.notices[0].number, inbox.dropped, inbox.last_dropped), (3, 2, 2));
-    Backup::rehearse(&dump.into_portions()).unwrap();
+    dump.into_portions().unwrap();
 }
 
 #[test]

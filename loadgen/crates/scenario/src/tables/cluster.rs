@@ -74,7 +74,7 @@ table! {
                 .map(CoordinatorKeys::write);
         /// keep the log [in a database](../operating/sql-store.md#experiments). With processes, without `slow_disk`
         store = text().only_for(VeilNodes) => cluster.store().map(Database::text);
-        /// the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.1. With processes or
+        /// the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.6. With processes or
         /// Docker. **The run executes it, so read a stranger's scenario first**
         program: Option<PathBuf> = path(PROGRAM).optional().by_default("the running program").only_for(VeilNodes)
             => cluster.veil().and_then(|veil| veil.programs.initial.clone());

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use veil_directory::Refusal;
 use veil_wire::{
-    client::{MemberError, Reply, Request, ServiceError, TransferError, extension::AnyAsked},
+    client::{Asked, MemberError, Reply, Request, ServiceError, TransferError},
     connection::CallError,
 };
 
@@ -49,16 +49,13 @@ impl Inner {
         self: &Arc<Self>,
         attempts: &Attempts,
         address: &str,
-        request: &AnyAsked,
+        request: &Asked,
         timeout: Duration,
     ) -> Attempted {
         let connection = match self.connect(address, timeout).await {
             Ok(connection) => connection,
             Err(error) => return Attempted::again(error, Next::News),
         };
-        if let Err(CallError::Unsupported { source, .. }) = connection.require(request.protocol()) {
-            return Attempted::Declined(source.into());
-        }
         self.latency.lock().distance = connection.round_trip();
         attempts.opens();
         let asked = Instant::now();
@@ -151,12 +148,12 @@ impl Inner {
 }
 
 /// The final result, if the error would be the same for every attempt of the request.
-fn settles(error: &ServiceError, request: &AnyAsked) -> Option<ClientError> {
+fn settles(error: &ServiceError, request: &Asked) -> Option<ClientError> {
     match error {
         ServiceError::Refused(refusal) => Some(refusal.clone().into()),
         // The member is already gone, whoever removed it.
         ServiceError::Membership(error @ MemberError::Unknown { .. })
-            if matches!(request.request.base(), Some(Request::RemoveMember { .. })) =>
+            if matches!(request.request, Request::RemoveMember { .. }) =>
         {
             Some(error.clone().into())
         }

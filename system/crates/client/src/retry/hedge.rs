@@ -13,7 +13,7 @@ use std::{
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use veil_types::mutant::{Mutant, is_planted};
-use veil_wire::client::{Change, Request, extension::AnyAsked};
+use veil_wire::client::{Asked, Change, Request};
 
 use super::{
     attempt::{Attempted, Next},
@@ -33,7 +33,7 @@ impl Inner {
         self: &Arc<Self>,
         attempts: &Attempts,
         address: &str,
-        request: &AnyAsked,
+        request: &Asked,
     ) -> Attempted {
         if self.multicast.load(Ordering::Relaxed) && is_hedged(request) {
             // Boxed, because it is rarely used and would make the future of every request larger.
@@ -86,12 +86,12 @@ impl Inner {
 
 /// Whether a request may be sent to two nodes at the same time. Files and changes of the cluster may not: they are
 /// large or take long.
-pub(super) fn is_hedged(request: &AnyAsked) -> bool {
-    match request.request.base() {
-        Some(Request::Execute { change, .. }) => !matches!(change, Change::Restore(_)),
-        Some(request) => request.payload() == 0 && request.timeout_ms() == 0,
+pub(super) fn is_hedged(request: &Asked) -> bool {
+    match &request.request {
+        Request::Execute { change, .. } => !matches!(change, Change::Restore(_)),
         // They may concern many records, and the other node may be too old for them.
-        None => false,
+        Request::Extension(_) => false,
+        request => request.payload() == 0 && request.timeout_ms() == 0,
     }
 }
 
@@ -119,7 +119,7 @@ impl Inner {
     pub(super) async fn attempt_everywhere(
         self: &Arc<Self>,
         attempts: &Attempts,
-        request: &AnyAsked,
+        request: &Asked,
     ) -> Attempted {
         let addresses: BTreeSet<String> = self.nodes.iter().chain(self.met.lock().keys()).cloned().collect();
         let timeout = attempts.time_left();

@@ -5,7 +5,7 @@ use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use veil_env::executor;
 use veil_wire::{
-    client::{Request, extension::AnyAsked},
+    client::{Asked, Request},
     round_trip::RoundTrip,
 };
 
@@ -48,7 +48,7 @@ impl Latency {
 
 impl Inner {
     /// Notes that a request that was `sent` then has its answer.
-    pub(super) fn note_latency(&self, request: &AnyAsked, sent: Instant) {
+    pub(super) fn note_latency(&self, request: &Asked, sent: Instant) {
         if is_hedged(request) {
             let (mut latency, now) = (self.latency.lock(), Instant::now());
             (latency.usual, latency.answered) =
@@ -60,7 +60,7 @@ impl Inner {
     pub(super) async fn report_overdue(
         self: &Arc<Self>,
         address: &str,
-        asked: &AnyAsked,
+        asked: &Asked,
         sent: Instant,
     ) -> Infallible {
         if !is_hedged(asked) {
@@ -81,11 +81,11 @@ impl Inner {
         }
     }
 
-    fn tell_followers(self: &Arc<Self>, leader: &str, asked: &AnyAsked) {
+    fn tell_followers(self: &Arc<Self>, leader: &str, asked: &Asked) {
         for node in self.nodes.iter().chain(self.met.lock().keys()).filter(|node| *node != leader) {
             let (client, node) = (self.clone(), node.clone());
-            let overdue = AnyAsked::new(asked.session.clone(), Request::Overdue);
-            // A node that is down or too old is not told, and waits for the lease.
+            let overdue = Asked { session: asked.session.clone(), request: Request::Overdue };
+            // A node that is down is not told, and waits for the lease.
             executor::spawn(async move { drop(client.ask_once(&node, &overdue, WATCH_TIMEOUT).await) });
         }
     }

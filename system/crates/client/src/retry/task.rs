@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use veil_election::balance::ENDED_MAX;
 use veil_env::executor;
 use veil_types::{NodeId, RequestId};
-use veil_wire::client::{Reply, Request, extension::AnyAsked};
+use veil_wire::client::{Asked, Reply, Request};
 
 use crate::Inner;
 
@@ -34,12 +34,12 @@ impl Inner {
         self: &Arc<Self>,
         task: RequestId,
         worker: NodeId,
-        seal: &AnyAsked,
+        seal: &Asked,
         deadline: Instant,
     ) {
         tokio::time::sleep(HEAD_START).await;
         let Ok(_place) = self.waits.try_acquire() else { return pending().await };
-        let wait = AnyAsked::new(seal.session.clone(), Request::AwaitTask { task, worker });
+        let wait = Asked { session: seal.session.clone(), request: Request::AwaitTask { task, worker } };
         loop {
             // Boxed, because it is rarely needed and would make the future of every seal larger.
             match Box::pin(self.ask_leader(&wait, 0, deadline)).await {
@@ -53,7 +53,7 @@ impl Inner {
 
     /// Tells the coordinator that a task has ended, without waiting for it. Tasks that end in quick succession are
     /// acknowledged together.
-    pub(super) fn acknowledge(self: &Arc<Self>, task: RequestId, seal: &AnyAsked) {
+    pub(super) fn acknowledge(self: &Arc<Self>, task: RequestId, seal: &Asked) {
         let mut ended = self.ended.lock();
         ended.tasks.push(task);
         if std::mem::replace(&mut ended.is_sending, true) {
@@ -66,7 +66,7 @@ impl Inner {
                 if tasks.is_empty() {
                     return;
                 }
-                let end = AnyAsked::new(session.clone(), Request::EndTasks { tasks });
+                let end = Asked { session: session.clone(), request: Request::EndTasks { tasks } };
                 // If this fails, the coordinator finds out by itself.
                 let _ = client.ask_leader(&end, 0, Instant::now() + TIMEOUT).await;
                 drop(client);

@@ -287,7 +287,7 @@ async fn a_request_is_at_two_nodes_at_most_and_a_file_at_one() {
     let restore = Change::Restore(veil_directory::Restore { records: Vec::new() });
     let request = Request::Execute { request: RequestId(1), change: restore };
     let deadline = Instant::now() + ATTEMPT.mul_f64(0.9);
-    let asked = cluster.client.inner.ask_leader(&AnyAsked::new(None, request), 0, deadline).await;
+    let asked = cluster.client.inner.ask_leader(&Asked::unauthenticated(request), 0, deadline).await;
     assert!(asked.is_err());
     assert_eq!(cluster.asked(), [1, 0, 0]);
 }
@@ -325,7 +325,7 @@ async fn a_request_for_any_node_waits_for_a_silent_one_once_whatever_other_reque
     let client = Client::new(Arc::new(network), vec!["n1".to_owned(), "n2".to_owned()], 1).unwrap();
 
     let began = Instant::now();
-    let request = AnyAsked::new(None, Request::Status);
+    let request = Asked::unauthenticated(Request::Status);
     let asking = (0..30).map(|_| client.inner.ask_anybody(&request, began + 20 * ATTEMPT));
     try_join_all(asking).await.unwrap();
     assert!((ATTEMPT..2 * ATTEMPT).contains(&began.elapsed()), "{:?}", began.elapsed());

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use veil_election::balance::HealthSample;
 use veil_types::codec;
 use veil_wire::{
-    client::{Answer, Reply, Request, extension::AnyAsked},
+    client::{Answer, Asked, Reply, Request},
     connection::Connection,
 };
 
@@ -28,11 +28,11 @@ const PROBE: Duration = Duration::from_millis(500);
 /// Completes when an attempt that begins now is to be given up, after `timeouts` earlier ones were. It lasts while a transfer
 /// on the connection makes progress. A request that needs a sealing thread gets another [`ATTEMPT`] whenever
 /// the node shows on the same connection that these threads make progress.
-pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked, timeouts: u32) {
+pub(super) async fn runs_out(connection: &Connection<Asked, Answer>, request: &Asked, timeouts: u32) {
     let limit = ATTEMPT + ROUND_TRIPS * connection.round_trip();
-    let held_back = Duration::from_millis(request.timeout_ms());
+    let held_back = Duration::from_millis(request.request.timeout_ms());
     let mut end = Instant::now() + limit + transfer_time(request, timeouts) + held_back;
-    let takes_thread = request.request.base().is_some_and(Request::takes_thread);
+    let takes_thread = request.request.takes_thread();
     let mut progress = Progress::default();
     loop {
         if takes_thread {
@@ -53,8 +53,8 @@ pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request:
 }
 
 /// The time that the size of a request adds to an attempt.
-fn transfer_time(request: &AnyAsked, timeouts: u32) -> Duration {
-    let bytes = match request.request.base().map_or(0, Request::payload) {
+fn transfer_time(request: &Asked, timeouts: u32) -> Duration {
+    let bytes = match request.request.payload() {
         // Encoding it again is only worth it now.
         0 if timeouts > 0 => codec::encode(request).map_or(0, |encoded| encoded.len()),
         payload => payload,
@@ -64,8 +64,8 @@ fn transfer_time(request: &AnyAsked, timeouts: u32) -> Duration {
 }
 
 /// The load of the node, if it tells before `end`.
-async fn ask_load(connection: &Connection<AnyAsked, Answer>, end: Instant) -> Option<HealthSample> {
-    match timeout_at(end, connection.call(&AnyAsked::new(None, Request::Status))).await {
+async fn ask_load(connection: &Connection<Asked, Answer>, end: Instant) -> Option<HealthSample> {
+    match timeout_at(end, connection.call(&Asked::unauthenticated(Request::Status))).await {
         Ok(Ok(Ok(Reply::Status(status)))) => Some(status.health),
         _ => None,
     }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use tokio::time::Instant;
-use veil_wire::client::extension::AnyAsked;
+use veil_wire::client::Asked;
 
 use crate::ClientError;
 
@@ -36,14 +36,14 @@ pub(super) struct Attempts {
 
 impl Attempts {
     /// `open` earlier attempts may still take effect.
-    pub(super) fn new(request: &AnyAsked, open: u32, deadline: Instant) -> Self {
+    pub(super) fn new(request: &Asked, open: u32, deadline: Instant) -> Self {
         Self {
             began: Instant::now(),
             deadline,
             pause: PAUSE_MIN,
             lost: false,
             redirects: 0,
-            has_effect: request.has_effect(),
+            has_effect: request.request.has_effect(),
             open: AtomicU32::new(open),
             timeouts: AtomicU32::new(0),
             last: "no node was reached".to_owned(),

@@ -20,7 +20,7 @@ use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::{oneshot, watch};
 use veil_config::Timing;
 use veil_directory::{
-    extension::LogEntry,
+    Command,
     legacy::{FirstCommand, FirstDirectory},
 };
 use veil_env::{disk::Disk, executor, priority};
@@ -173,7 +173,7 @@ struct Step {
 
 enum Payload {
     Nothing,
-    Directory(Box<LogEntry>),
+    Directory(Box<Command>),
     Membership(Membership),
 }
 
@@ -191,7 +191,7 @@ impl Step {
                 Payload::Nothing
             }
             EntryPayload::Normal(proposal) => {
-                let command = proposal.entry().map_err(other)?;
+                let command = proposal.command().map_err(other)?;
                 command.action.check_supported().map_err(other)?;
                 Payload::Directory(Box::new(command))
             }
@@ -246,7 +246,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                             None
                         }
                         Payload::Directory(command) => {
-                            let answer = state.directory.apply_entry(*command);
+                            let answer = state.directory.apply(*command);
                             if awaited {
                                 told.extend_from_slice(state.directory.told());
                             }

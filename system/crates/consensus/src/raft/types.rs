@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub(super) use crate::DiskId;
-use veil_directory::{Applied, Command, extension::LogEntry, legacy::FirstCommand};
+use veil_directory::{Applied, Command, legacy::FirstCommand};
 use veil_types::{
     Member, NodeId,
     codec::{self, CodecError},
@@ -33,14 +33,6 @@ impl Proposal {
     /// If it is too large for any encoding.
     pub fn new(command: &Command) -> Result<Self, CodecError> {
         codec::encode(command).map(|bytes| Self(bytes.into()))
-    }
-
-    pub(super) fn of(entry: &LogEntry) -> Result<Self, CodecError> {
-        codec::encode(entry).map(|bytes| Self(bytes.into()))
-    }
-
-    pub(super) fn entry(&self) -> Result<LogEntry, CodecError> {
-        codec::decode(&self.0)
     }
 
     /// Size of the encoded command, bytes.

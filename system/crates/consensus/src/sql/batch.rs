@@ -1,6 +1,6 @@
 //! The rows of the log: commands that were appended together.
 
-use veil_directory::extension::LogEntry;
+use veil_directory::Command;
 use veil_types::codec::{self, CodecError};
 
 /// The position of a batch in the log. The default is the row with which every log begins, and which has no commands.
@@ -39,7 +39,7 @@ impl Batch {
     }
 
     /// Decodes the commands.
-    pub(super) fn decode(&self) -> Result<Vec<LogEntry>, CodecError> {
+    pub(super) fn decode(&self) -> Result<Vec<Command>, CodecError> {
         let (mut commands, mut rest) = (Vec::new(), self.commands.as_slice());
         while !rest.is_empty() {
             commands.push(codec::decode_first(&mut rest)?);

@@ -1,7 +1,7 @@
 //! The directory of this node, and how much of the log it reflects.
 
 use parking_lot::{RwLock, RwLockReadGuard};
-use veil_directory::{Applied, Directory, extension::LogEntry};
+use veil_directory::{Applied, Command, Directory};
 use veil_env::executor;
 
 use super::batch::LogPosition;
@@ -37,14 +37,14 @@ impl Machine {
     }
 
     /// Applies the batch at `at`, and returns the answers.
-    pub(super) fn apply(&self, at: LogPosition, commands: Vec<LogEntry>) -> Vec<Applied> {
+    pub(super) fn apply(&self, at: LogPosition, commands: Vec<Command>) -> Vec<Applied> {
         let (mut answers, mut told) = (Vec::with_capacity(commands.len()), Vec::new());
         {
             let mut state = self.state.write();
             // Checked under the lock, so that requests that begin to wait later read what is applied here.
             let awaited = self.news.is_awaited();
             for command in commands {
-                answers.push(state.directory.apply_entry(command));
+                answers.push(state.directory.apply(command));
                 if awaited {
                     told.extend_from_slice(state.directory.told());
                 }

@@ -3,18 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use veil_directory::{
-    Action, Actor, Applied, Refusal,
-    extension::{AnyAction, LogEntry},
-    in_time,
-};
+use veil_directory::{Action, Actor, Applied, Command, Refusal, in_time};
 use veil_types::{Member, RequestId, codec};
 
 use super::SqlLog;
 use crate::{
     COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
     raft::{ClusterAnswer, ClusterRequest},
-    replicated_log,
 };
 
 /// How long another node may take to answer a proposal.
@@ -26,15 +21,14 @@ impl SqlLog {
         &self,
         request: RequestId,
         actor: Actor,
-        action: AnyAction,
+        action: Action,
     ) -> Result<Applied, ProposeError> {
         if self.leads_in().is_none() {
             return Err(ProposeError::NotLeader);
         }
-        replicated_log::check_version(self, action.required_version()).await?;
         let at_ms = self.clock.time().now_ms;
         in_time(request, at_ms).map_err(ProposeError::Declined)?;
-        let command = LogEntry { request, at_ms, actor, action };
+        let command = Command { request, at_ms, actor, action };
         let encoded = codec::encode(&command).ok();
         let size = encoded.as_ref().map_or(u64::MAX, |encoded| encoded.len() as u64);
         let Some(encoded) = encoded.filter(|_| size <= COMMAND_LIMIT) else {
@@ -64,9 +58,8 @@ impl SqlLog {
         action: Action,
     ) -> Result<Applied, ProposeError> {
         if leader.id == self.id {
-            return self.append(request, actor, AnyAction::Base(action)).await;
+            return self.append(request, actor, action).await;
         }
-        replicated_log::check_version(self, action.required_version()).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,
@@ -82,7 +75,7 @@ fn take(from: &Arc<Semaphore>, count: u32) -> Option<OwnedSemaphorePermit> {
 
 /// A command that should be appended.
 pub(super) struct Proposal {
-    pub command: LogEntry,
+    pub command: Command,
     /// The encoded command.
     pub encoded: Vec<u8>,
     pub waiting: Waiting,

@@ -4,7 +4,7 @@ use std::{future::ready, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
-use veil_directory::{Action, Actor, Applied, extension::AnyAction};
+use veil_directory::{Action, Actor, Applied};
 use veil_types::{Member, NodeId, RequestId};
 use veil_wire::{
     client::{Leadership, MemberError, MemberRole},
@@ -24,15 +24,6 @@ impl ReplicatedLog for SqlLog {
         request: RequestId,
         actor: Actor,
         action: Action,
-    ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
-        Box::pin(self.append(request, actor, AnyAction::Base(action)))
-    }
-
-    fn propose_any(
-        &self,
-        request: RequestId,
-        actor: Actor,
-        action: AnyAction,
     ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
         Box::pin(self.append(request, actor, action))
     }
@@ -174,7 +165,7 @@ impl Service for SqlLog {
     async fn answer(self: Arc<Self>, _caller: Caller, request: ClusterRequest) -> ClusterAnswer {
         match request {
             ClusterRequest::Propose { request, actor, action } => {
-                ClusterAnswer::Proposed(self.append(request, actor, AnyAction::Base(action)).await)
+                ClusterAnswer::Proposed(self.append(request, actor, action).await)
             }
             ClusterRequest::Greet => ClusterAnswer::Identity(NodeIdentity {
                 node: self.id,

@@ -34,26 +34,6 @@ impl Execute for RaiseClusterVersion {
 }
 
 impl Action {
-    /// The cluster version that has introduced this command.
-    pub fn cluster_version(&self) -> u16 {
-        match self {
-            Self::RaiseClusterVersion(_) => 2,
-            Self::RecordEarlier(record) if !record.media.is_png_or_jpeg() => 2,
-            Self::RecordImage(record) if !record.media.is_png_or_jpeg() => 2,
-            Self::Restore(restore) if restore.records.iter().any(crate::Record::has_later_media) => 2,
-            _ => 1,
-        }
-    }
-
-    /// The version that the cluster must have before this is appended to the log.
-    pub fn required_version(&self) -> u16 {
-        match self {
-            // The leader has asked every member instead.
-            Self::RaiseClusterVersion(_) => 1,
-            _ => self.cluster_version(),
-        }
-    }
-
     /// Checks that this program can go on after this command of the log.
     ///
     /// # Errors
@@ -70,14 +50,6 @@ impl Directory {
     /// The version of the cluster. A command whose effect differs between versions asks for it.
     pub fn cluster_version(&self) -> u16 {
         self.cluster_version
-    }
-
-    /// Checks that all members can apply a command, before it is appended to the log.
-    ///
-    /// # Errors
-    /// If the cluster version is too low.
-    pub fn check_cluster_version(&self, action: &Action) -> Result<(), Refusal> {
-        self.require_version(action.required_version())
     }
 
     /// Refuses a request that needs a higher cluster version.

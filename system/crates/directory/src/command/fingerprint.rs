@@ -10,9 +10,14 @@ use super::{
     register::RegisterInvited,
     session::{EndSession, EndSessions, LogIn},
 };
-use crate::{Actor, Fingerprint, Identity};
+use crate::{Actor, Fingerprint, Identity, extension::ExtensionCommand};
 
 impl Action {
+    /// Whether it acknowledges answers. It then needs no space for its own, because it is idempotent.
+    pub(crate) fn is_acknowledgement(&self) -> bool {
+        matches!(self, Self::Extension(ExtensionCommand::AcknowledgeBatch(_)))
+    }
+
     /// The user whose identity a node has checked, if the node gives this command for them.
     pub(crate) fn proven_user(&self) -> Option<&UserName> {
         match self {
@@ -66,6 +71,10 @@ impl Action {
             Self::SetPassword(set) => codec::encode(&("password", &set.user)),
             Self::SetKey(set) => codec::encode(&("key", &set.user, set.key)),
             Self::SetClock(SetClock { clock_ms: _ }) => codec::encode(&"clock"),
+            Self::Extension(ExtensionCommand::Reregister(it)) => {
+                codec::encode(&("reregister", it.receipt.image))
+            }
+            Self::Extension(ExtensionCommand::Undelete(it)) => codec::encode(&("undelete", it.receipt.image)),
             other => codec::encode(other),
         };
         fingerprint(encoded, identity)
@@ -73,7 +82,7 @@ impl Action {
 }
 
 /// The hash of an encoded request and its principal.
-pub(crate) fn fingerprint(encoded: Result<Vec<u8>, codec::CodecError>, identity: &Identity) -> Fingerprint {
+fn fingerprint(encoded: Result<Vec<u8>, codec::CodecError>, identity: &Identity) -> Fingerprint {
     let name = match identity {
         Identity::User(name, _) => name.as_str(),
         Identity::Unauthenticated | Identity::Operator | Identity::Node => "",

@@ -21,6 +21,7 @@ mod set_grant;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::record_image::New;
 pub use self::{
     acknowledge::Acknowledge,
     ask::{AnswerRequest, AskForViews},
@@ -39,10 +40,9 @@ pub use self::{
     session::{EndSession, EndSessions, LogIn, Login, Renew},
     set_grant::SetGrant,
 };
-pub(crate) use self::{fingerprint::fingerprint, record_image::New};
 use veil_types::RequestId;
 
-use crate::{Applied, Directory, Permission, Proof, UserRequest};
+use crate::{Applied, Directory, Permission, Proof, UserRequest, extension::ExtensionCommand};
 
 /// A command of the directory. The table below lists all of them.
 pub(crate) trait Execute {
@@ -58,10 +58,16 @@ macro_rules! commands {
     ($($action:ident $(asked as $asked:ident)? $(drafted as $draft:ident)?,)*) => {
         /// A command as stored in the log.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(remote = "Self")]
         pub enum Action {
             $(#[doc = concat!("See [`", stringify!($action), "`].")]
             $action($action),)*
+            /// A command of [`extension`](crate::extension).
+            #[serde(skip)]
+            Extension(ExtensionCommand),
         }
+
+        crate::encode_with_extension!(Action);
 
         /// The changes that clients can request.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,11 +90,17 @@ macro_rules! commands {
         impl Action {
             /// The permission that it needs.
             pub fn permission(&self) -> Permission<'_> {
-                match self { $(Self::$action(command) => command.permission(),)* }
+                match self {
+                    $(Self::$action(command) => command.permission(),)*
+                    Self::Extension(command) => command.permission(),
+                }
             }
 
             pub(crate) fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
-                match self { $(Self::$action(command) => command.execute(directory, request),)* }
+                match self {
+                    $(Self::$action(command) => command.execute(directory, request),)*
+                    Self::Extension(command) => command.execute(directory, request),
+                }
             }
         }
 

@@ -1,17 +1,21 @@
 //! The file format of dumps.
 
-use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde::{Deserialize, Serialize};
 use veil_types::UnreadableVersion;
 
 use super::{
     DUMP_FORMAT, MAX_RECORDS, MAX_WEIGHT,
     record::{GroupRecord, Hex, ImageRecord, InboxRecord, Record, SettingsRecord, UserRecord},
 };
-use crate::{Directory, Refusal, RegistrationPolicy, legacy::dump_as_version_2};
+use crate::{
+    Directory, Refusal, RegistrationPolicy,
+    extension::dump::{ExtensionRecord, RestoreExtensions},
+    legacy::dump_as_version_2,
+};
 
 /// A dumped directory. In JSON, the fields are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "File")]
+#[serde(deny_unknown_fields)]
 pub struct Backup {
     /// The version of the format.
     pub version: u32,
@@ -30,43 +34,11 @@ pub struct Backup {
     pub images: Vec<ImageLine>,
     /// Sorted by the names of their users.
     pub inboxes: Vec<InboxRecord>,
+    /// All other records.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub extensions: Vec<ExtensionRecord>,
     /// Whether the directory stayed unchanged while it was read, so that all records are consistent.
     pub consistent: bool,
-}
-
-/// The fields of the file. [`Backup`] is released, and has no room for the last.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct File {
-    version: u32,
-    taken_ms: u64,
-    settings: SettingsRecord,
-    registration: Option<RegistrationPolicy>,
-    users: Vec<UserRecord>,
-    groups: Vec<GroupRecord>,
-    images: Vec<ImageLine>,
-    inboxes: Vec<InboxRecord>,
-    consistent: bool,
-    #[serde(default, rename = "extensions")]
-    _extensions: IgnoredAny,
-}
-
-impl From<File> for Backup {
-    fn from(file: File) -> Self {
-        let File {
-            version,
-            taken_ms,
-            settings,
-            registration,
-            users,
-            groups,
-            images,
-            inboxes,
-            consistent,
-            ..
-        } = file;
-        Self { version, taken_ms, settings, registration, users, groups, images, inboxes, consistent }
-    }
 }
 
 /// An image as stored in the file.
@@ -123,17 +95,12 @@ impl Backup {
         Ok(serde_json::from_slice(json)?)
     }
 
-    /// Checks that all records can be loaded into an empty directory, so that errors are found before the first one is
-    /// loaded.
+    /// Splits the records into commands, and checks that an empty directory accepts them in this order, so that errors are
+    /// found before the first one is loaded.
     ///
     /// # Errors
     /// The [`Refusal`] with which loading would fail.
-    pub fn rehearse(portions: &[Vec<Record>]) -> Result<(), Refusal> {
-        Directory::of_portions(portions).map(drop)
-    }
-
-    /// Splits the records into portions that can be [restored](crate::Restore) in this order.
-    pub fn into_portions(self) -> Vec<Vec<Record>> {
+    pub fn into_portions(self) -> Result<(Vec<Vec<Record>>, Vec<RestoreExtensions>), Refusal> {
         let settings = std::iter::once(Record::Settings(self.settings));
         let records = settings
             .chain(self.registration.map(Record::Registration))
@@ -153,6 +120,11 @@ impl Backup {
                 }
             }
         }
-        portions
+        let mut directory = Directory::of_portions(&portions)?;
+        for record in &self.extensions {
+            directory.put_extension(record.clone())?;
+        }
+        let extensions = self.extensions.chunks(MAX_RECORDS);
+        Ok((portions, extensions.map(|records| RestoreExtensions { records: records.to_vec() }).collect()))
     }
 }

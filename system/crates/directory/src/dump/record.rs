@@ -29,11 +29,6 @@ pub enum Record {
 }
 
 impl Record {
-    /// Whether it is an image that is [neither PNG nor JPEG](Media::is_png_or_jpeg).
-    pub fn has_later_media(&self) -> bool {
-        matches!(self, Self::Image(record) | Self::Sealed(record, _) if !record.media.is_png_or_jpeg())
-    }
-
     /// The start of the page after the one that ends with this record.
     pub fn next(&self) -> DumpCursor {
         match self {

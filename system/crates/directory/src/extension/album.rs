@@ -213,7 +213,7 @@ fn unknown_album() -> Refusal {
 }
 
 /// The refusal of a new name that another album has.
-pub fn album_name_taken() -> Refusal {
+fn album_name_taken() -> Refusal {
     refusal("album name", "another album of yours has it; choose another name, or move the photos there")
 }
 

@@ -85,15 +85,15 @@ pub struct Account {
     pub devices: Vec<ListedDevice>,
     /// When each unused pairing code was made, in milliseconds since the Unix epoch.
     pub pairing_codes: Vec<u64>,
-    /// `None` if the cluster is too old to tell.
+    /// `None` if there is no such user.
     pub has_password: Option<bool>,
-    /// `None` if the cluster is too old to have one.
+    /// Never `None` in a reply.
     pub has_recovery_code: Option<bool>,
 }
 
 impl Account {
     /// Lists these devices, and those of the sessions.
-    pub fn new(
+    fn new(
         records: impl IntoIterator<Item = (DeviceId, DeviceRecord)>,
         sessions: Vec<(SessionId, Session)>,
         device_of: impl Fn(SessionId) -> DeviceId,

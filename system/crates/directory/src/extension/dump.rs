@@ -8,8 +8,8 @@ use veil_types::{GroupName, ImageId, RequestId, UserName, codec::untrusted};
 
 pub use crate::model::restored::Restored;
 use crate::{
-    Applied, Backup, BackupError, Directory, Effect, MAX_DEVICE_LEN, MAX_RECORDS, OpenInvitation, Permission,
-    Quota, Record, Refusal, Usage, UserRequest, at_most, check_title,
+    Applied, Directory, Effect, MAX_DEVICE_LEN, MAX_RECORDS, OpenInvitation, Permission, Quota, Refusal,
+    Usage, UserRequest, at_most, check_title,
     command::Execute,
     model::{
         album::AlbumId,
@@ -135,7 +135,7 @@ impl Directory {
     }
 
     /// Adds a record, and returns whether it is new. The quotas of single users do not apply.
-    fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
+    pub(crate) fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
         Ok(match record {
             ExtensionRecord::Device(user, id, device) => {
                 at_most("length of a device's name", device.name.len() as u64, MAX_DEVICE_LEN as u64)?;
@@ -309,38 +309,4 @@ impl Question for Restores {
 pub fn unfinished_load() -> Refusal {
     let reason = "the operator has not finished `veil directory load`".to_owned();
     Refusal::BadRecord { record: "request".to_owned(), reason }
-}
-
-/// All that a dump contains.
-#[derive(Debug, Clone)]
-pub struct FullDump {
-    /// The records that release 0.1.2 knows.
-    pub base: Backup,
-    /// The others.
-    pub extensions: Vec<ExtensionRecord>,
-}
-
-impl FullDump {
-    /// See [`Backup::parse`].
-    pub fn parse(json: &[u8]) -> Result<Self, BackupError> {
-        #[derive(Deserialize)]
-        struct Rest {
-            #[serde(default)]
-            extensions: Vec<ExtensionRecord>,
-        }
-        let base = Backup::parse(json)?;
-        let Rest { extensions } = serde_json::from_slice(json)?;
-        Ok(Self { base, extensions })
-    }
-
-    /// Splits the records into commands, and checks that an empty directory accepts them in this order.
-    pub fn into_portions(self) -> Result<(Vec<Vec<Record>>, Vec<RestoreExtensions>), Refusal> {
-        let base = self.base.into_portions();
-        let mut directory = Directory::of_portions(&base)?;
-        for record in &self.extensions {
-            directory.put_extension(record.clone())?;
-        }
-        let portions = self.extensions.chunks(MAX_RECORDS);
-        Ok((base, portions.map(|records| RestoreExtensions { records: records.to_vec() }).collect()))
-    }
 }

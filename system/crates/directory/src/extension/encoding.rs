@@ -1,93 +1,88 @@
-//! Adds variants to a released enum without changing its type or its encoding.
+//! Gives the variant `Extension` of an enum the number 250, which logs and the wire have. Derived code numbers variants only
+//! by their position.
 
-use std::{fmt, marker::PhantomData};
+use std::fmt;
 
 use serde::{
-    Deserialize, Deserializer, Serialize, Serializer,
-    de::{
-        self, DeserializeSeed, EnumAccess, IntoDeserializer, VariantAccess, Visitor,
-        value::EnumAccessDeserializer,
-    },
+    Deserialize, Deserializer,
+    de::{self, DeserializeSeed, EnumAccess, IntoDeserializer, VariantAccess, Visitor},
 };
 
-/// The variant number that marks an extension: the highest that takes one byte.
-const EXTENSION: u32 = 250;
+/// The highest variant number that takes one byte.
+pub const EXTENSION: u32 = 250;
 
-/// A value of the released enum `B`, or of its extension `E`. In the binary codec, `B` is encoded as it is alone, and `E`
-/// as one more variant of it, which older programs report as unknown.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Extended<B, E> {
-    /// A released variant.
-    Base(B),
-    /// A later one.
-    Extension(E),
-}
-
-impl<B, E> Extended<B, E> {
-    /// The value, if it is a released variant.
-    pub fn base(&self) -> Option<&B> {
-        match self {
-            Self::Base(base) => Some(base),
-            Self::Extension(_) => None,
-        }
-    }
-}
-
-impl<B: Serialize, E: Serialize> Serialize for Extended<B, E> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Base(base) => base.serialize(to),
-            Self::Extension(extension) => {
-                to.serialize_newtype_variant("Extended", EXTENSION, "Extension", extension)
+/// Implements the binary encoding of an enum that derives it with `#[serde(remote = "Self")]`, and whose last variant
+/// is `#[serde(skip)] Extension(_)`.
+#[macro_export]
+macro_rules! encode_with_extension {
+    ($name:ident) => {
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                let Self::Extension(content) = self else { return Self::serialize(self, to) };
+                let number = $crate::extension::encoding::EXTENSION;
+                to.serialize_newtype_variant(stringify!($name), number, "Extension", content)
             }
         }
+
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                let mut extension = None;
+                Self::deserialize($crate::extension::encoding::Diverted(from, &mut extension))
+                    .or_else(|error| extension.map(Self::Extension).ok_or(error))
+            }
+        }
+    };
+}
+
+/// Lets the derived code read a variant, so that it reports unknown ones as usual. If the variant is the extension, that
+/// fails, and the content is in the second field.
+pub struct Diverted<'a, T, E>(pub T, pub &'a mut Option<E>);
+
+impl<'de, D: Deserializer<'de>, E: Deserialize<'de>> Deserializer<'de> for Diverted<'_, D, E> {
+    type Error = D::Error;
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, D::Error> {
+        self.0.deserialize_enum(name, variants, Diverted(visitor, self.1))
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.0.deserialize_any(visitor)
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct newtype_struct
+        seq tuple tuple_struct map struct identifier ignored_any
     }
 }
 
-impl<'de, B: Deserialize<'de>, E: Deserialize<'de>> Deserialize<'de> for Extended<B, E> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_enum("Extended", &[], ByNumber(PhantomData))
-    }
-}
-
-struct ByNumber<T>(PhantomData<T>);
-
-impl<'de, B: Deserialize<'de>, E: Deserialize<'de>> Visitor<'de> for ByNumber<Extended<B, E>> {
-    type Value = Extended<B, E>;
+impl<'de, V: Visitor<'de>, E: Deserialize<'de>> Visitor<'de> for Diverted<'_, V, E> {
+    type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an enum")
+        self.0.expecting(f)
     }
 
-    fn visit_enum<A: EnumAccess<'de>>(self, access: A) -> Result<Self::Value, A::Error> {
-        let mut extension = None;
-        let base =
-            B::deserialize(EnumAccessDeserializer::new(Diverted { access, extension: &mut extension }));
-        match extension {
-            Some(content) => content.newtype_variant().map(Extended::Extension),
-            None => base.map(Extended::Base),
-        }
+    fn visit_enum<A: EnumAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
+        self.0.visit_enum(Diverted(access, self.1))
     }
 }
 
-/// Lets the released enum read a variant, so that it reports unknown ones as it always did. If the variant is the
-/// extension, that fails, and the unread content is left in `extension`.
-struct Diverted<'a, A, V> {
-    access: A,
-    extension: &'a mut Option<V>,
-}
-
-impl<'de, A: EnumAccess<'de>> EnumAccess<'de> for Diverted<'_, A, A::Variant> {
+impl<'de, A: EnumAccess<'de>, E: Deserialize<'de>> EnumAccess<'de> for Diverted<'_, A, E> {
     type Error = A::Error;
     type Variant = A::Variant;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, A::Variant), A::Error> {
-        let (base, content) = self.access.variant_seed(UnlessExtension(seed))?;
-        let Some(base) = base else {
-            *self.extension = Some(content);
+        let (variant, content) = self.0.variant_seed(UnlessExtension(seed))?;
+        let Some(variant) = variant else {
+            *self.1 = Some(content.newtype_variant()?);
             return Err(de::Error::custom("an extension"));
         };
-        Ok((base, content))
+        Ok((variant, content))
     }
 }
 
@@ -106,22 +101,31 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for UnlessExtension<S> {
 
 #[cfg(test)]
 mod tests {
+    use serde::{Deserialize, Serialize};
     use veil_types::codec::{self, untrusted};
 
-    use super::*;
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(remote = "Self")]
+    enum Message {
+        First,
+        Second(bool),
+        #[serde(skip)]
+        Extension(Result<(), u8>),
+    }
 
-    type Released = Result<u8, bool>;
-    type Any = Extended<Released, Result<(), u8>>;
+    encode_with_extension!(Message);
 
     #[test]
-    fn released_variants_keep_their_bytes_and_unknown_ones_stay_unknown() {
-        for (value, bytes) in [(Any::Base(Err(true)), &[1, 1][..]), (Any::Extension(Err(7)), &[250, 1, 7])] {
+    fn the_extension_is_variant_250_and_unknown_variants_stay_unknown() {
+        for (value, bytes) in
+            [(Message::Second(true), &[1, 1][..]), (Message::Extension(Err(7)), &[250, 1, 7])]
+        {
             assert_eq!(codec::encode(&value).unwrap(), bytes);
-            assert_eq!(untrusted::decode::<Any>(bytes).unwrap(), value);
+            assert_eq!(codec::decode::<Message>(bytes).unwrap(), value);
+            assert_eq!(untrusted::decode::<Message>(bytes).unwrap(), value);
         }
-        assert!(untrusted::decode::<Released>(&[250, 1, 7]).unwrap_err().is_unknown_variant());
         for unknown in [&[2][..], &[250, 2]] {
-            assert!(untrusted::decode::<Any>(unknown).unwrap_err().is_unknown_variant());
+            assert!(untrusted::decode::<Message>(unknown).unwrap_err().is_unknown_variant());
         }
     }
 }

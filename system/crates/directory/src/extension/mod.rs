@@ -1,14 +1,12 @@
-//! The tables of the commands and questions that were added after release 0.1.2.
-//!
-//! [`Action`], [`Change`](crate::Change) and [`Query`](crate::Query) are exhaustive and released, so they cannot grow. The
-//! types here are internal, and can.
+//! The tables of the commands and questions that share variant 250 of the encoding. Each has a cluster version, and new
+//! ones are added here.
 
 pub mod access;
 pub mod album;
 pub mod batch;
 pub mod device;
 pub mod dump;
-mod encoding;
+pub mod encoding;
 pub mod hold;
 pub mod lock_out;
 pub mod old_keys;
@@ -18,78 +16,13 @@ pub mod rollback;
 pub mod second_copies;
 
 use serde::{Deserialize, Serialize};
-use veil_types::{RequestId, codec};
+use veil_types::RequestId;
 
-pub use self::encoding::Extended;
 use crate::{
-    Action, Actor, Applied, Directory, Fingerprint, Identity, NewerCluster, Permission, UserRequest,
-    command::{Execute as _, fingerprint},
+    Applied, Directory, Permission, UserRequest,
+    command::Execute as _,
     question::{Context, Question as _, QuestionError},
 };
-
-/// Any command of the directory.
-pub type AnyAction = Extended<Action, ExtensionCommand>;
-
-/// An entry of the replicated log: a [`Command`](crate::Command) whose action may be an extension.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct LogEntry {
-    /// The id of the request.
-    pub request: RequestId,
-    /// The leader's clock, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
-    /// Who requested it.
-    pub actor: Actor,
-    /// What to do.
-    pub action: AnyAction,
-}
-
-impl AnyAction {
-    /// The permission that it needs.
-    pub fn permission(&self) -> Permission<'_> {
-        match self {
-            Self::Base(action) => action.permission(),
-            Self::Extension(command) => command.permission(),
-        }
-    }
-
-    /// The version that the cluster must have before this is appended to the log.
-    pub fn required_version(&self) -> u16 {
-        match self {
-            Self::Base(action) => action.required_version(),
-            Self::Extension(command) => command.cluster_version(),
-        }
-    }
-
-    /// See [`Action::check_supported`].
-    pub fn check_supported(&self) -> Result<(), NewerCluster> {
-        self.base().map_or(Ok(()), Action::check_supported)
-    }
-
-    /// Whether it acknowledges answers. It then needs no space for its own, because it is idempotent.
-    pub(crate) fn is_acknowledgement(&self) -> bool {
-        matches!(self, Self::Extension(ExtensionCommand::AcknowledgeBatch(_)))
-    }
-
-    /// Like [`Action::fingerprint`], it leaves out what a node draws anew for a retry.
-    pub(crate) fn fingerprint(&self, identity: &Identity) -> Fingerprint {
-        let encoded = match self {
-            Self::Base(action) => return action.fingerprint(identity),
-            Self::Extension(ExtensionCommand::Reregister(it)) => {
-                codec::encode(&("reregister", it.receipt.image))
-            }
-            Self::Extension(ExtensionCommand::Undelete(it)) => codec::encode(&("undelete", it.receipt.image)),
-            Self::Extension(_) => codec::encode(self),
-        };
-        fingerprint(encoded, identity)
-    }
-
-    pub(crate) fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
-        match self {
-            Self::Base(action) => action.execute(directory, request),
-            Self::Extension(command) => command.execute(directory, request),
-        }
-    }
-}
 
 /// A question of [`ExtensionQuery`].
 pub trait ExtensionQuestion: UserRequest + Into<ExtensionQuery> {
@@ -139,8 +72,14 @@ macro_rules! commands {
     ($($module:ident::$row:ident since $version:literal,)*) => {
         table!(ExtensionCommand: $($module::$row since $version,)*);
 
+        $(impl From<$module::$row> for crate::Action {
+            fn from(command: $module::$row) -> Self {
+                Self::Extension(command.into())
+            }
+        })*
+
         impl ExtensionCommand {
-            fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+            pub(crate) fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
                 match self { $(Self::$row(command) => command.execute(directory, request),)* }
             }
         }

@@ -8,14 +8,13 @@ use veil_crypto::identity::ClusterKeys;
 use veil_types::{ImageId, RequestId, codec::untrusted};
 
 use super::{
-    AnyAction, ExtensionCommand, LogEntry,
     album::{Grantee, Share},
     dump::{ExtensionRecord, RestoreExtensions, Restored},
     hold::{HoldViews, OldViews},
 };
 use crate::{
-    Actor, Applied, CLUSTER_VERSIONS, Directory, Effect, EndSessions, MAX_RECORDS, Permission,
-    REQUEST_WINDOW_MS, RaiseClusterVersion, Refusal, UserRequest,
+    Action, Actor, Applied, CLUSTER_VERSIONS, Command, Directory, Effect, EndSessions, MAX_RECORDS,
+    PREVIOUS_CLUSTER_VERSION, Permission, REQUEST_WINDOW_MS, RaiseClusterVersion, Refusal, UserRequest,
     command::Execute,
     question::{Context, Question, QuestionError},
 };
@@ -172,34 +171,30 @@ impl Directory {
     }
 
     /// The log entries that record the loss of all changes between this state and `now_ms`, for an operator who knows of
-    /// it. They leave the clock as it is. Unless the views are kept, they raise the cluster version, so this node must be the
-    /// only member.
+    /// it. They leave the clock as it is. They raise the cluster version, so this node must be the only member. If
+    /// the views are kept, the previous release can still run it.
     ///
     /// # Errors
     /// If the directory would refuse one of them.
-    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
+    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<Command>, Refusal> {
         let at_ms = self.clock_ms;
         let loss = ExtensionRecord::Restored(Restored { taken_ms: at_ms, at_ms: now_ms.max(at_ms) });
-        let record = AnyAction::Extension(RestoreExtensions { records: vec![loss] }.into());
-        let raise = RaiseClusterVersion { to: CLUSTER_VERSIONS.newest };
-        let raise = (views != OldViews::Keep && self.cluster_version < raise.to)
-            .then(|| (Actor::Node, AnyAction::Base(raise.into())));
-        let closing: Vec<ExtensionCommand> = match views {
+        let record = Action::from(RestoreExtensions { records: vec![loss] });
+        let to = if views == OldViews::Keep { PREVIOUS_CLUSTER_VERSION } else { CLUSTER_VERSIONS.newest };
+        let raise = (self.cluster_version < to).then(|| (Actor::Node, RaiseClusterVersion { to }.into()));
+        let closing: Vec<Action> = match views {
             OldViews::Hold => vec![HoldViews.into()],
             OldViews::Keep => Vec::new(),
             OldViews::Revoke => {
                 RevokeViews::of(self.images.keys().copied()).into_iter().map(Into::into).collect()
             }
         };
-        let closing = closing.into_iter().map(|one| (Actor::Operator, AnyAction::Extension(one)));
+        let closing = closing.into_iter().map(|one| (Actor::Operator, one));
         let logouts = self.users.keys().filter_map(|user| {
             let (session, _) = self.sessions_of(user).find(|(_, session)| session.lives_at(at_ms))?;
-            Some((
-                Actor::Session(*session),
-                AnyAction::Base(EndSessions { user: user.clone(), keep: None }.into()),
-            ))
+            Some((Actor::Session(*session), EndSessions { user: user.clone(), keep: None }.into()))
         });
-        let entry = |((actor, action), number)| LogEntry {
+        let entry = |((actor, action), number)| Command {
             request: RequestId::new(at_ms, number),
             at_ms,
             actor,
@@ -209,8 +204,7 @@ impl Directory {
         let entries = Vec::from_iter(actions.zip(u128::from(now_ms) << 32..).map(entry));
         let mut trial = self.clone();
         for entry in &entries {
-            trial.require_version(entry.action.required_version())?;
-            trial.apply_entry(entry.clone())?;
+            trial.apply(entry.clone())?;
         }
         Ok(entries)
     }

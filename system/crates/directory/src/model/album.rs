@@ -1,4 +1,4 @@
-//! Albums. The name of a photo's album is the beginning of its title, which is all that clients before 0.1.3 know.
+//! Albums. The name of a photo's album is the beginning of its title.
 
 use std::fmt;
 

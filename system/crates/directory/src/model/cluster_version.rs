@@ -2,7 +2,7 @@
 
 use veil_types::VersionRange;
 
-/// The cluster versions that this program supports. Every cluster begins with the first.
+/// The cluster versions that this program supports. Every log begins with the first.
 ///
 /// 1. All commands and sections before the next.
 /// 2. [`RaiseClusterVersion`](crate::RaiseClusterVersion), and the section that holds the version.
@@ -11,6 +11,10 @@ use veil_types::VersionRange;
 /// 5. Keepers that leave, and the record of the last backup.
 /// 6. Revocations and blocks that also end views through groups, views that a restore holds, and the record of deletions.
 pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 6 };
+
+/// The cluster version of the previous release. Lower ones are only replayed: a cluster takes no changes before it has risen
+/// to this one.
+pub const PREVIOUS_CLUSTER_VERSION: u16 = 5;
 
 /// The cluster has a version that this program does not support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

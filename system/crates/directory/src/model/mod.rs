@@ -14,7 +14,7 @@ mod user;
 
 pub(crate) use self::notice::Topic;
 pub use self::{
-    cluster_version::{CLUSTER_VERSIONS, NewerCluster},
+    cluster_version::{CLUSTER_VERSIONS, NewerCluster, PREVIOUS_CLUSTER_VERSION},
     grants::{Grant, Grants, MAX_GRANTS, MAX_VIEWS},
     group::{
         Group, JoinRequest, MAX_ADMINS, MAX_GROUP_GRANTS, MAX_GROUP_IMAGES, MAX_JOIN_REQUESTS, MAX_MEMBERS,

@@ -5,7 +5,7 @@ use super::{
     *,
 };
 use crate::extension::{
-    AnyAction, ExtensionCommand, LogEntry,
+    ExtensionCommand,
     album::{
         AlbumId, Ending, Grantee, MAX_GRANTS_AT_ONCE, MovePhotos, RenameAlbum, SetGrants, Share, WHOLE_ALBUM,
     },
@@ -199,9 +199,9 @@ fn one_command_changes_six_thousand_photos() {
     let images: Vec<_> = (10_000..16_000).map(seal).collect();
     let carl = name("carl");
     for (number, views) in [(1, 2), (2, 0)] {
-        let action = AnyAction::Extension(grants(vec![share("carl", views, &images)]).into());
+        let action = Action::Extension(grants(vec![share("carl", views, &images)]).into());
         let actor = Actor::Session(session(&name("anna")));
-        directory.apply_entry(LogEntry { request: request(number), at_ms: NOW, actor, action }).unwrap();
+        directory.apply(Command { request: request(number), at_ms: NOW, actor, action }).unwrap();
         assert!(directory.work() <= 6_000 + 2 * MAX_NOTICES_OF_ONE);
         assert!(images.iter().all(|id| directory.images[id].grants[&carl].left == views));
         let inbox = directory.inbox(&carl, None, PAGE_LIMIT);

@@ -53,7 +53,7 @@ fn users_who_keep_to_their_pace_are_never_stopped() {
         for (number, user) in (1_000_000..).zip(users.iter().cycle()) {
             let at_ms = NOW + elapsed.as_millis() as u64;
             let ack = command(number, Action::Acknowledge(Acknowledge { user: name(user), upto: 0 }));
-            let paces = fixture.directory.paces(ack.actor, &extension::AnyAction::Base(ack.action.clone()));
+            let paces = fixture.directory.paces(ack.actor, &ack.action);
             let answer =
                 fixture.directory.apply(Command { request: RequestId::new(at_ms, number), at_ms, ..ack });
             assert!(answer.is_ok(), "{answer:?} after {elapsed:?}");
@@ -77,7 +77,7 @@ fn the_pace_slows_near_the_limit_and_a_full_share_takes_no_turn_of_others() {
     let mut fixture = Fixture::of(&["anna"]);
     fixture.sets(Quota::AnswerBytes, 1 << 20);
     let ack = command(1, Action::Acknowledge(Acknowledge { user: name("anna"), upto: 0 }));
-    let action = extension::AnyAction::Base(ack.action);
+    let action = ack.action;
     let mut paces = Vec::new();
     while acknowledge(&mut fixture, "anna", paces.len() as u128).is_ok() {
         paces.push(fixture.directory.paces(ack.actor, &action));
@@ -199,10 +199,9 @@ fn open_in_batch(fixture: &mut Fixture, batch: AcknowledgeBatch, count: u128) ->
 }
 
 fn acknowledge_batch(fixture: &mut Fixture, batch: AcknowledgeBatch) {
-    let action = extension::AnyAction::Extension(batch.into());
-    let entry =
-        extension::LogEntry { request: request(5), at_ms: NOW, actor: Actor::Unauthenticated, action };
-    assert_eq!(fixture.directory.apply_entry(entry), Ok(Effect::Done));
+    let action = batch.into();
+    let entry = Command { request: request(5), at_ms: NOW, actor: Actor::Unauthenticated, action };
+    assert_eq!(fixture.directory.apply(entry), Ok(Effect::Done));
     assert!(fixture.directory.work() <= MAX_WORK);
 }
 

@@ -200,13 +200,17 @@ fn an_unfinished_load_holds_only_what_it_has_brought_until_the_owner_decides() {
 
 #[test]
 fn a_recovery_holds_the_views_of_any_cluster_version_unless_they_are_kept() {
-    for (version, views, is_open) in
-        [(1, OldViews::Hold, false), (5, OldViews::Hold, false), (5, OldViews::Keep, true)]
-    {
+    for (version, views, is_open) in [
+        (1, OldViews::Hold, false),
+        (1, OldViews::Keep, true),
+        (5, OldViews::Hold, false),
+        (5, OldViews::Keep, true),
+    ] {
         let (mut fixture, image) = shared_at(version);
         for entry in fixture.directory.rollback_entries(NOW + 1_000, views).unwrap() {
-            fixture.directory.apply_entry(entry).unwrap();
+            fixture.directory.apply(entry).unwrap();
         }
+        assert_eq!(fixture.directory.cluster_version(), if is_open { 5 } else { 6 });
         fixture.does(log_in("ben")).unwrap();
         assert_eq!(fixture.does(open("ben", image)).is_ok(), is_open, "{version} {views:?}");
     }

@@ -225,6 +225,7 @@ fn a_backup_is_read_back_in_portions_that_are_accepted_and_another_version_is_na
         groups: Vec::new(),
         images: Vec::<ImageLine>::new(),
         inboxes: Vec::new(),
+        extensions: Vec::new(),
         consistent: true,
     };
     for record in dumped(&fixture.directory) {
@@ -245,7 +246,7 @@ fn a_backup_is_read_back_in_portions_that_are_accepted_and_another_version_is_na
     let read = Backup::parse(json.as_bytes()).unwrap();
     assert_eq!(read, backup);
     let mut empty = Directory::default();
-    let portions = read.into_portions();
+    let (portions, _) = read.into_portions().unwrap();
     assert_eq!(portions.len(), 2);
     for (number, records) in portions.into_iter().enumerate() {
         empty.apply(command(number as u128, Action::Restore(Restore { records }))).unwrap();

@@ -1,7 +1,7 @@
 //! Short methods for the tests of groups, images and inboxes.
 
 use super::*;
-use crate::extension::{AnyAction, ExtensionCommand, LogEntry};
+use crate::extension::ExtensionCommand;
 
 /// A directory to which commands are applied one after the other, a millisecond apart.
 pub(super) struct Fixture {
@@ -33,27 +33,27 @@ impl Fixture {
 
     pub(super) fn does(&mut self, action: Action) -> Applied {
         let Command { actor, action, .. } = command(0, action);
-        self.applies(actor, AnyAction::Base(action))
+        self.applies(actor, action)
     }
 
     pub(super) fn extends(&mut self, actor: Actor, command: impl Into<ExtensionCommand>) -> Applied {
-        self.applies(actor, AnyAction::Extension(command.into()))
+        self.applies(actor, Action::Extension(command.into()))
     }
 
-    fn applies(&mut self, actor: Actor, action: AnyAction) -> Applied {
+    fn applies(&mut self, actor: Actor, action: Action) -> Applied {
         self.number += 1;
         let at_ms = NOW + (self.number - 1_000) as u64;
-        let command = LogEntry { request: self.last(), at_ms, actor, action };
-        let answer = self.directory.apply_entry(command.clone());
+        let command = Command { request: self.last(), at_ms, actor, action };
+        let answer = self.directory.apply(command.clone());
         // After every command, check that a retry gets the same answer and changes nothing, and that a snapshot
         // restores the same directory.
         self.work = self.directory.work();
-        let operators = matches!(command.action.base(), Some(Action::Restore(_)));
+        let operators = matches!(command.action, Action::Restore(_));
         assert!(self.work <= MAX_WORK || operators, "{:?} touches {} records", command.action, self.work);
         let before = self.directory.clone();
         let remembered = answer.as_ref().err().is_none_or(Refusal::is_remembered);
         assert!(!remembered || self.directory.has_answered(command.request), "{answer:?}");
-        assert_eq!(self.directory.apply_entry(command), answer);
+        assert_eq!(self.directory.apply(command), answer);
         if !before.is_clearing_away() {
             assert_eq!(self.directory, before);
         }

@@ -127,7 +127,7 @@ fn action_after(last: Option<&Action>, me: &UserName, image: ImageId) -> Option<
         Some(Action::SetKeepers(_)) => (SetKeeperGroups { user: me, groups: vec![choir] }.into(), MEMBERS),
         Some(Action::SetKeeperGroups(_)) => (grant(me.as_str(), image, "ben", 1), &[Owner]),
         Some(Action::SetGrant(_)) => (RaiseClusterVersion { to: 2 }.into(), &[Node]),
-        Some(Action::RaiseClusterVersion(_)) => return None,
+        Some(Action::RaiseClusterVersion(_) | Action::Extension(_)) => return None,
     })
 }
 

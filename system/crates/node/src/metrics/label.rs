@@ -2,7 +2,7 @@
 
 use veil_directory::{
     Change, Query,
-    extension::{Extended, ExtensionCommand, ExtensionQuery},
+    extension::{ExtensionCommand, ExtensionQuery},
 };
 use veil_wire::client::{
     Answer, Request, ServiceError, extension::ExtensionRequest, rendezvous::RendezvousRequest,
@@ -92,23 +92,18 @@ pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
 }
 
 /// The label of a request.
-pub(crate) fn kind_of(request: &Extended<Request, ExtensionRequest>) -> &'static str {
-    let request = match request {
-        Extended::Base(request) => request,
-        Extended::Extension(ExtensionRequest::Execute(_, command)) => return command.name(),
-        Extended::Extension(ExtensionRequest::Read(query)) => return query.name(),
-        Extended::Extension(ExtensionRequest::Inventory(_)) => return Service::Inventory.name(),
-        Extended::Extension(ExtensionRequest::Rendezvous(request)) => {
-            return match **request {
-                RendezvousRequest::AwaitSignals(_) => Service::AwaitSignals.name(),
-                RendezvousRequest::CallBack(_) => Service::CallBack.name(),
-                RendezvousRequest::Recipients(_) => Service::Recipients.name(),
-            };
-        }
-    };
+pub(crate) fn kind_of(request: &Request) -> &'static str {
     let service = match request {
         Request::Execute { change, .. } => return change.name(),
         Request::Read { query, .. } => return query.name(),
+        Request::Extension(ExtensionRequest::Execute(_, command)) => return command.name(),
+        Request::Extension(ExtensionRequest::Read(query)) => return query.name(),
+        Request::Extension(ExtensionRequest::Inventory(_)) => Service::Inventory,
+        Request::Extension(ExtensionRequest::Rendezvous(request)) => match **request {
+            RendezvousRequest::AwaitSignals(_) => Service::AwaitSignals,
+            RendezvousRequest::CallBack(_) => Service::CallBack,
+            RendezvousRequest::Recipients(_) => Service::Recipients,
+        },
         Request::Status => Service::Status,
         Request::WriteStages => Service::WriteStages,
         Request::WatchLeadership { .. } => Service::Watch,

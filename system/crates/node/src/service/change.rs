@@ -7,9 +7,8 @@ use tokio::time::Instant;
 use veil_consensus::{ProposeError, WriteStage};
 use veil_crypto::{ContentKey, identity::InvitationId};
 use veil_directory::{
-    Action, Actor, Applied, Change, Effect, InvitedRegistration, OpenView, Permission, REQUEST_WINDOW_MS,
-    Refusal,
-    extension::{AnyAction, ExtensionCommand, LogEntry},
+    Action, Actor, Applied, Change, Command, Effect, InvitedRegistration, OpenView, PREVIOUS_CLUSTER_VERSION,
+    Permission, REQUEST_WINDOW_MS, Refusal, extension::ExtensionCommand,
 };
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::{Answer, Reply, ServiceError};
@@ -30,16 +29,7 @@ impl ClientService {
         let arrived = Instant::now();
         // The primary counts wrong passwords and registrations, and appends to the log as its leader.
         self.primary.tenure().await?;
-        if self.version.first_policy.is_due() {
-            self.confirm().await?;
-            let storing = tokio::time::timeout(
-                COMMIT_TIMEOUT,
-                self.version.first_policy.store(&self.admission.entropy),
-            );
-            // The client's own change has not been proposed.
-            let unconfirmed = || ServiceError::Unconfirmed("the registration policy is being set".to_owned());
-            Box::pin(storing).await.ok().and_then(Result::ok).ok_or_else(unconfirmed)?;
-        }
+        self.require_version(PREVIOUS_CLUSTER_VERSION).await?;
         if change.needs_proof() {
             // Checked against the current state: only by the leader, after a majority has confirmed it.
             self.confirm().await?;
@@ -62,14 +52,11 @@ impl ClientService {
         if self.leads() {
             self.stages.record(WriteStage::Frame, arrived.elapsed());
         }
-        self.commit(request, actor, AnyAction::Base(action)).await
+        self.commit(request, actor, action).await
     }
 
     /// Appends a command to the log, and waits for its answer.
-    pub(super) async fn commit(&self, request: RequestId, actor: Actor, action: AnyAction) -> Answer {
-        if action.required_version() > 1 {
-            Box::pin(self.require_version(action.required_version())).await?;
-        }
+    pub(super) async fn commit(&self, request: RequestId, actor: Actor, action: Action) -> Answer {
         let paces = self.consensus.directory().paces(actor, &action);
         // A retry needs no more space.
         if paces.iter().any(Option::is_some) && !self.consensus.directory().has_answered(request) {
@@ -79,11 +66,10 @@ impl ClientService {
             }
         }
         let (limit, proposal) = match action {
-            AnyAction::Base(Action::Restore(_))
-            | AnyAction::Extension(ExtensionCommand::RestoreExtensions(_)) => {
+            Action::Restore(_) | Action::Extension(ExtensionCommand::RestoreExtensions(_)) => {
                 (RESTORE_TIMEOUT, self.propose_once(request, actor, action).boxed())
             }
-            _ => (COMMIT_TIMEOUT, self.consensus.propose_any(request, actor, action)),
+            _ => (COMMIT_TIMEOUT, self.consensus.propose(request, actor, action)),
         };
         let Ok(proposed) = tokio::time::timeout(limit, proposal).await else {
             let reason = format!("not committed within {limit:?}");
@@ -122,25 +108,26 @@ impl ClientService {
         &self,
         request: RequestId,
         actor: Actor,
-        action: AnyAction,
+        action: Action,
     ) -> Result<Applied, ProposeError> {
         let _one_at_a_time = self.restoring.lock().await;
         let mut copy = self.consensus.directory().clone();
         if copy.has_answered(request) {
             let at_ms = self.consensus.time().now_ms;
-            return Ok(copy.apply_entry(LogEntry { request, at_ms, actor, action }));
+            return Ok(copy.apply(Command { request, at_ms, actor, action }));
         }
         drop(copy);
-        self.consensus.propose_any(request, actor, action).await
+        self.consensus.propose(request, actor, action).await
     }
 
     /// Refuses a request that needs a higher cluster version. Only the leader does, because it may be about to raise it.
     pub(super) async fn require_version(&self, version: u16) -> Result<(), ServiceError> {
+        let version = version.max(PREVIOUS_CLUSTER_VERSION);
         if self.version.own().cluster >= version {
             return Ok(());
         }
         self.confirm().await?;
-        self.version.require(version, &self.admission.entropy).await
+        Box::pin(self.version.require(version, &self.admission.entropy)).await
     }
 
     /// Refuses a change that `actor` may not make.

@@ -2,8 +2,8 @@
 
 use rand::RngExt as _;
 use veil_directory::{
-    Actor, Refusal,
-    extension::{AnyAction, ExtensionCommand, ExtensionQuery, receipt::Receipt},
+    Action, Actor, Refusal,
+    extension::{ExtensionCommand, ExtensionQuery, receipt::Receipt},
     question::Context,
 };
 use veil_types::RequestId;
@@ -40,7 +40,7 @@ impl ClientService {
         if self.leads() {
             self.allow(request, principal.actor, &command.permission()).await?;
         }
-        let command_version = command.cluster_version();
+        self.require_version(command.cluster_version()).await?;
         match &mut command {
             ExtensionCommand::Reregister(reregister) => self.rewrap_receipt(&mut reregister.receipt)?,
             ExtensionCommand::Undelete(undelete) => {
@@ -77,15 +77,14 @@ impl ClientService {
                 }
             }
             // Anybody may send this as well, so only one that has an effect reaches the log.
-            ExtensionCommand::AcknowledgeBatch(batch) => {
-                self.require_version(command_version).await?;
-                if !batch.frees_answers(&self.consensus.directory()) {
-                    return Ok(Reply::Done);
-                }
+            ExtensionCommand::AcknowledgeBatch(batch)
+                if !batch.frees_answers(&self.consensus.directory()) =>
+            {
+                return Ok(Reply::Done);
             }
             _ => {}
         }
-        self.commit(request, principal.actor, AnyAction::Extension(command)).await
+        self.commit(request, principal.actor, Action::Extension(command)).await
     }
 
     /// Checks that this cluster has issued a receipt, and wraps its key with the key-encryption key in use.

@@ -19,8 +19,6 @@ use super::{ClientService, admission::Principal, presence::Asking};
 impl ClientService {
     pub(super) async fn inventory(&self, principal: &Principal, request: InventoryRequest) -> Answer {
         let Asking { user, session, .. } = self.reading(principal).await?;
-        // Until then, keepers get no recovery records.
-        self.consensus.directory().require_version(4).map_err(ServiceError::Declined)?;
         let packed = match request {
             InventoryRequest::Update(update) => pack(&self.update_inventory(&user, session, update)),
             InventoryRequest::List => pack(&self.summaries(&user)),

@@ -164,11 +164,9 @@ impl ClientService {
             offers.retain(|image| peers.iter().all(|peer| peer.offers.binary_search(image).is_ok()));
         }
         let mut obstacles = self.mailboxes.lock().obstacles(user, now);
-        if let Some(obstacles) = &mut obstacles {
-            obstacles.retain(|(image, _)| {
-                !offers.contains(image) && directory.owner_for_holder(user, *image) == Some(owner)
-            });
-        }
+        obstacles.retain(|(image, _)| {
+            !offers.contains(image) && directory.owner_for_holder(user, *image) == Some(owner)
+        });
         Devices {
             is_online: !peers.is_empty(),
             oldest_offer,
@@ -192,12 +190,12 @@ struct Devices {
     oldest_offer: Option<ImageId>,
     has_blocked: bool,
     offers: BTreeSet<ImageId>,
-    obstacles: Option<Vec<(ImageId, Obstacle)>>,
+    obstacles: Vec<(ImageId, Obstacle)>,
 }
 
 impl Devices {
     fn state(&self, image: ImageId, is_kept: bool) -> CopyState {
-        let obstacles = self.obstacles.as_deref().unwrap_or_default();
+        let obstacles = &self.obstacles;
         let exact = obstacles.iter().find(|(other, _)| *other == image);
         let is_known = self.oldest_offer.is_none_or(|oldest| image > oldest);
         let general = obstacles.first().filter(|_| is_known && obstacles.len() >= MAX_OBSTACLES_OF_OWNER);
@@ -208,7 +206,6 @@ impl Devices {
             _ if self.has_blocked => CopyState::Obstructed(Obstacle::NotAccepted),
             Some((_, obstacle)) => CopyState::Obstructed(*obstacle),
             None if !is_known => CopyState::Unknown,
-            None if self.obstacles.is_none() => CopyState::OldPeer,
             None => CopyState::Pending,
         }
     }
@@ -226,7 +223,7 @@ mod tests {
                 oldest_offer: Some(ImageId(5)),
                 has_blocked: false,
                 offers: [ImageId(5)].into(),
-                obstacles: Some((0..reported).map(|number| (ImageId(7 + number), Obstacle::Quota)).collect()),
+                obstacles: (0..reported).map(|number| (ImageId(7 + number), Obstacle::Quota)).collect(),
             };
             [4, 5, 6, 7].map(|image| devices.state(ImageId(image), false))
         };

@@ -22,7 +22,7 @@ const SEALED: usize = 4;
 /// Minimum size of a sealed image, bytes: the pixels of the standard cover.
 const COVER: usize = 3 << 19;
 /// Approximate size of a page of a list, bytes.
-pub(super) const PAGE: usize = 512 << 10;
+const PAGE: usize = 512 << 10;
 /// Approximate size of a page of a dump, bytes.
 const DUMP: usize = 2 << 20;
 
@@ -102,6 +102,7 @@ pub(crate) fn memory_of_answer(request: &Request) -> usize {
     match request {
         Request::Seal { original, .. } => sealed(original.len()),
         Request::Online { .. } | Request::Tasks | Request::Working => PAGE,
+        Request::Extension(_) if !request.is_long_poll() => PAGE,
         Request::Locate { .. } => MAX_MEMORY_OF_USER,
         Request::Read { query, .. } => match query {
             Query::Dump(_) => DUMP,

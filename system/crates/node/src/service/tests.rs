@@ -123,6 +123,8 @@ impl Scene {
         let listener = Box::new(BehindRouter(network.listen("node").await.unwrap()));
         tokio::spawn(serve(listener, Link::Client, service, Connections::default()));
         let connection = Connection::open(&network, "node", Link::Client, TIMEOUT).await.unwrap();
+        let raise = veil_directory::RaiseClusterVersion { to: veil_directory::CLUSTER_VERSIONS.newest };
+        log.propose(request(999), Actor::Node, raise.into()).await.unwrap().unwrap();
         for (user, number) in users.iter().zip(1_000..) {
             let key = PublicKey::from_bytes([1; 32]);
             let register = Action::Register(Register { user: name(user), key, password: None });

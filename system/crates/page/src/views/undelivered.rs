@@ -24,7 +24,6 @@ fn advice(reason: Reason) -> &'static str {
         Reason::NotAccepted => "undelivered.not_accepted",
         Reason::Quota => "undelivered.quota",
         Reason::Storage => "undelivered.storage",
-        Reason::OldPeer => "undelivered.old_peer",
         Reason::NotKeeping => "undelivered.not_keeping",
         Reason::Pending => "undelivered.pending",
         Reason::Offline => "undelivered.offline",

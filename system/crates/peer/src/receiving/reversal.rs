@@ -37,7 +37,7 @@ const REMEMBERED: usize = 64;
 pub enum NoCallback {
     #[error("it cannot connect to you either: one of you must forward a port, or the owner needs a keeper")]
     Unreachable,
-    #[error("it does not call back: it has exited or needs an upgrade, or one of you has blocked the other")]
+    #[error("it does not call back: it has exited, or one of you has blocked the other")]
     Declined,
     #[error("the cluster cannot ask it to call back: {0}")]
     Cluster(#[from] ClientError),

@@ -129,7 +129,7 @@ impl Deletions {
         let is_marked = self.seen.is_marked(&sessions(me).await?);
         // A mark that the peer has made since then could be taken for this one.
         if !is_marked || Seen::read(&self.path) != self.seen {
-            self.seen.narrow(listed, &restores(me).await?);
+            self.seen.narrow(listed, &me.client.query(Restores).await?);
         }
         Ok(unknown & &self.seen.images)
     }
@@ -150,7 +150,7 @@ impl Deletions {
             if !is_whole && !self.seen.images.is_empty() {
                 return Ok(());
             }
-            self.seen.narrow(listed, &restores(me).await?);
+            self.seen.narrow(listed, &me.client.query(Restores).await?);
             // Before the renewal, which could be taken for the old mark.
             if !self.store().await {
                 return Ok(());
@@ -179,13 +179,6 @@ impl Deletions {
 async fn sessions(me: &LoggedIn) -> Result<BTreeMap<String, u64>, ClientError> {
     let sessions = me.client.sessions(me.user.clone()).await?.into_iter();
     Ok(sessions.map(|(id, session)| (id.to_string(), me.before_renewals(session.expires_ms))).collect())
-}
-
-async fn restores(me: &LoggedIn) -> Result<Vec<Restored>, ClientError> {
-    match me.client.query(Restores).await {
-        Err(error) if error.needs_upgrade() => Ok(Vec::new()),
-        restores => restores,
-    }
 }
 
 #[cfg(test)]

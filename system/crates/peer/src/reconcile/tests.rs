@@ -6,6 +6,7 @@ use tokio::{
 };
 use veil_client::Client;
 use veil_crypto::identity::{ClusterKeys, KeyPair};
+use veil_directory::extension::{ExtensionQuery, ExtensionReply};
 use veil_directory::{InboxPage, ListPage, Listing, Query, Role};
 use veil_env::{
     network::{Network, Pipes},
@@ -14,7 +15,10 @@ use veil_env::{
 use veil_types::{GroupName, Member, UserName};
 use veil_user::{Home, LoggedIn, OnProgress, StoredSession};
 use veil_wire::{
-    client::{Answer, Asked, Leadership, NEWS_TIMEOUT_MS, Reply, Request, ServiceError, WATCH_TIMEOUT_MS},
+    client::{
+        Answer, Asked, Leadership, NEWS_TIMEOUT_MS, Reply, Request, ServiceError, WATCH_TIMEOUT_MS,
+        extension::{ExtensionRequest, pack},
+    },
     connections::Connections,
     frame::Link,
     server::{Caller, Service, serve},
@@ -73,6 +77,9 @@ impl Service for Cluster {
                 Ok(Reply::Leadership(now))
             }
             Request::Read { query, .. } => Ok(self.tell(query)),
+            Request::Extension(ExtensionRequest::Read(ExtensionQuery::Restores(_))) => {
+                Ok(pack(&ExtensionReply::Restores(Box::default())).unwrap())
+            }
             Request::Holders { .. } => Ok(Reply::Holders { holders: Vec::new(), settled: true }),
             Request::Locate { .. } => Ok(Reply::Online { peers: Vec::new(), settled: true }),
             Request::AwaitNews { .. } => {

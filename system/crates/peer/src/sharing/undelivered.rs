@@ -38,7 +38,6 @@ pub enum Reason {
     NotAccepted,
     Quota,
     Storage,
-    OldPeer,
     NotKeeping,
     Pending,
     Offline,
@@ -53,11 +52,10 @@ impl Reason {
             CopyState::Held => return None,
             CopyState::Offline => Self::Offline,
             CopyState::Kept => Self::Kept,
-            CopyState::Pending if recipient.is_viewer => Self::Pending,
-            CopyState::Pending => Self::NotKeeping,
+            CopyState::Pending | CopyState::OldPeer if recipient.is_viewer => Self::Pending,
+            CopyState::Pending | CopyState::OldPeer => Self::NotKeeping,
             CopyState::Unknown => Self::Unknown,
             CopyState::Obstructed(Obstacle::Connection) => Self::Connection,
-            CopyState::OldPeer => Self::OldPeer,
             CopyState::Obstructed(Obstacle::Unreachable) => Self::Unreachable,
             CopyState::Obstructed(Obstacle::NoSource) => Self::NoSource,
             CopyState::Obstructed(Obstacle::NotAccepted) => Self::NotAccepted,
@@ -99,11 +97,6 @@ impl Reason {
                  `veil peer --quota`",
             ),
             Self::Storage => ("storage", "their peer cannot write the file. Ask them to check their disk"),
-            Self::OldPeer => (
-                "old_peer",
-                "their peer is an earlier release, which cannot reach you behind a router. If you are behind one, ask \
-                 them to upgrade, or add a keeper (`veil keepers add`)",
-            ),
             Self::NotKeeping => (
                 "not_kept_yet",
                 "this keeper is still fetching, or has not agreed, on the page or with `--keep-for`",
@@ -146,7 +139,7 @@ impl fmt::Display for Undelivered {
 /// Who lacks `only` these images of the user, or any. The flag is false while a new leader may take users for offline.
 ///
 /// # Errors
-/// If the cluster does not answer, or its leader is too old.
+/// If the cluster does not answer.
 pub async fn check(me: &LoggedIn, only: Option<&[ImageId]>) -> Result<(Vec<Undelivered>, bool), ClientError> {
     let images: Vec<ImageId> = match only {
         Some(images) => images.to_vec(),

@@ -11,7 +11,7 @@ use veil_crypto::identity::PublicKey;
 use veil_env::{executor::spawn_blocking, network::BoxedStream};
 use veil_types::ImageId;
 use veil_wire::frame::{
-    FrameStream, HEAD, Link, NEGOTIATED, Unsupported, WireError, from_frame, handshake, head_of, to_frame,
+    FrameStream, HEAD, Link, Unsupported, WireError, from_frame, handshake, head_of, to_frame,
 };
 
 use super::{
@@ -107,7 +107,7 @@ async fn answer_requests(
         let Ok(Some(request)) = timeout(options.idle, frames.next()).await else { return Ok(()) };
         frames.codec_mut().set_limit(Link::Peer.answer_limit());
         let request: Request = match from_frame(&request.map_err(WireError::Io)?) {
-            Err(error) if error.is_unknown_variant() && frames.codec().protocol() >= NEGOTIATED => {
+            Err(error) if error.is_unknown_variant() => {
                 let refusal = TransferRefusal::Unsupported(Unsupported { speaks: Link::Peer.protocols() });
                 send(&mut frames, &SourceAnswer::Refused(refusal), options).await?;
                 continue;

@@ -91,10 +91,7 @@ impl LoggedIn {
     async fn stop_keeping(&self) -> Result<(), ClientError> {
         let Self { client, user, timeout, .. } = self;
         loop {
-            let owners = match client.query(KeptOwners { keeper: user.clone() }).timeout(*timeout).await {
-                Err(error) if error.needs_upgrade() => return Ok(()),
-                owners => owners?,
-            };
+            let owners = client.query(KeptOwners { keeper: user.clone() }).timeout(*timeout).await?;
             if owners.is_empty() {
                 return Ok(());
             }

@@ -41,10 +41,7 @@ impl Device {
         let identity = self.home.identity(user)?.filter(|identity| !self.home.is_copy(identity));
         let Some(identity) = identity else { return Ok(false) };
         let question = CurrentKey { user: user.clone(), secret: identity.secret };
-        let handover = match self.client.query(question).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => None,
-            handover => handover?,
-        };
+        let handover = self.client.query(question).timeout(self.timeout).await?;
         let Some(Handover { key, delta, linked }) = handover else { return Ok(false) };
         // Another program may have changed both meanwhile. A damaged key must not prevent a login by password.
         let own = || self.home.key(user).ok().flatten();

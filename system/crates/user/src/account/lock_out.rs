@@ -1,7 +1,7 @@
 //! Lists a user's devices, and locks some out.
 
-use veil_client::{ClientError, Credential};
-use veil_crypto::identity::{KeyPair, Password};
+use veil_client::ClientError;
+use veil_crypto::identity::KeyPair;
 use veil_directory::extension::{
     device::{Account, DeviceId, Devices, ListedDevice},
     lock_out::LockOut,
@@ -75,40 +75,15 @@ impl Device {
             journal.record(Noted::LockedOut);
         }
         let request = client.request_id();
-        match client
-            .execute(LockOut::new(request, user.clone(), old, new, keep))
-            .request(request)
-            .timeout(*timeout)
-            .await
-        {
-            Err(error) if error.needs_upgrade() => {}
-            done => return done,
-        }
-        // An older cluster cannot remove a password, so it gets one that nobody knows. The second time replaces one that
-        // the lost device has set between the steps.
-        let unknown = Password::try_from(client.draw_token().to_text()).expect("a token has 64 characters");
-        let old = Credential::Key(old.clone());
-        client.set_password(user.clone(), unknown.clone(), &old).timeout(*timeout).await?;
-        client.set_key(user.clone(), new.public(), &old).timeout(*timeout).await?;
-        client
-            .set_password(user.clone(), unknown, &Credential::Key(new.clone()))
-            .timeout(*timeout)
-            .await
-            .map(drop)
+        let command = LockOut::new(request, user.clone(), old, new, keep);
+        client.execute(command).request(request).timeout(*timeout).await
     }
 }
 
 impl LoggedIn {
-    /// The user's devices. An older cluster knows only those that have a session.
+    /// The user's devices.
     pub async fn devices(&self) -> Result<DeviceList, ClientError> {
-        let account = match self.client.query(Devices { user: self.user.clone() }).timeout(self.timeout).await
-        {
-            Err(error) if error.needs_upgrade() => {
-                let sessions = self.client.sessions(self.user.clone()).timeout(self.timeout).await?;
-                Account::new([], sessions, |session| session)
-            }
-            account => account?,
-        };
+        let account = self.client.query(Devices { user: self.user.clone() }).timeout(self.timeout).await?;
         let session = self.session.token.id();
         let own = account.devices.iter().find(|device| device.sessions.contains(&session));
         let list = DeviceList { own: own.map_or(session, |device| device.id), account };

@@ -82,10 +82,7 @@ impl LoggedIn {
     }
 
     async fn has_missed_restore(&self, client: &Client) -> Result<bool, UserError> {
-        let restores = match client.query(Restores).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Vec::new(),
-            restores => restores?,
-        };
+        let restores = client.query(Restores).timeout(self.timeout).await?;
         let known = self.journal().state()?.restores;
         Ok(restores.iter().any(|restored| !known.contains(restored)))
     }

@@ -16,7 +16,6 @@ use veil_directory::{
 };
 use veil_types::{GroupName, ImageId, UserName, count_of};
 
-use super::overview::Sharing;
 use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::AT_A_TIME};
 
 /// How many members of a group are named, beside those whom a change was about.
@@ -35,14 +34,8 @@ pub(crate) struct PhotoGrant {
 #[derive(Debug, Default)]
 struct Route {
     images: BTreeSet<ImageId>,
-    /// Without the owner. `None` for a group that the owner has left, before cluster version 3.
-    users: Option<BTreeSet<UserName>>,
-}
-
-impl Route {
-    fn may_include(&self, user: &UserName) -> bool {
-        self.users.as_ref().is_none_or(|users| users.contains(user))
-    }
+    /// Without the owner.
+    users: BTreeSet<UserName>,
 }
 
 /// Who can open some of an owner's photos, and through which grants.
@@ -63,11 +56,9 @@ struct Barred {
 }
 
 impl Access {
-    /// The users who can open at least one photo. `None` if the members of a group are not known.
-    pub fn users(&self) -> Option<BTreeSet<&UserName>> {
-        let each: Option<Vec<_>> =
-            self.routes.values().map(|route| route.users.as_ref().map(|_| self.users_of(route))).collect();
-        Some(each?.into_iter().flatten().collect())
+    /// The users who can open at least one photo.
+    pub fn users(&self) -> BTreeSet<&UserName> {
+        self.routes.values().flat_map(|route| self.users_of(route)).collect()
     }
 
     /// How many photos a group can open, or a user, in any way.
@@ -80,7 +71,7 @@ impl Access {
 
     /// The photos that a user can open.
     fn open_to(&self, user: &UserName) -> BTreeSet<ImageId> {
-        let theirs = self.routes.values().filter(|route| route.may_include(user));
+        let theirs = self.routes.values().filter(|route| route.users.contains(user));
         theirs
             .flat_map(|route| &route.images)
             .copied()
@@ -91,7 +82,7 @@ impl Access {
     /// The photos that revoking a user's views would close to them, although they may have no grant of their own.
     pub(crate) fn revocable(&self, user: &UserName) -> BTreeSet<ImageId> {
         let Some(Barred { revoked, .. }) = &self.barred else { return BTreeSet::new() };
-        let theirs = self.routes.values().filter(|route| route.may_include(user));
+        let theirs = self.routes.values().filter(|route| route.users.contains(user));
         let is_revoked = |image: &ImageId| revoked.get(user).is_some_and(|images| images.contains(image));
         theirs.flat_map(|route| &route.images).copied().filter(|image| !is_revoked(image)).collect()
     }
@@ -105,7 +96,7 @@ impl Access {
     /// The users who can open a photo through this route.
     fn users_of<'a>(&self, route: &'a Route) -> Vec<&'a UserName> {
         let can_open = |user: &&UserName| route.images.iter().any(|image| !self.is_barred(user, *image));
-        route.users.iter().flatten().filter(can_open).collect()
+        route.users.iter().filter(can_open).collect()
     }
 }
 
@@ -139,9 +130,9 @@ pub struct Remaining {
 }
 
 impl Remaining {
-    /// See [`Access::users`].
+    /// See [`Access::users`]. `None` if the cluster has not answered.
     pub fn users(&self) -> Option<BTreeSet<&UserName>> {
-        self.access.as_ref().ok()?.users()
+        self.access.as_ref().ok().map(Access::users)
     }
 
     /// Whether it is certain that this user or group, or else anybody, can open none of the photos.
@@ -170,13 +161,12 @@ impl Remaining {
             Focus::Granted(granted) if granted.contains(through) => return None,
             Focus::Granted(granted) => {
                 let routes = || granted.iter().filter_map(|whom| access.routes.get(whom));
-                users.retain(|user| routes().any(|route| route.may_include(user)));
+                users.retain(|user| routes().any(|route| route.users.contains(*user)));
             }
         }
         let is_open = |image: &&ImageId| users.iter().any(|user| !access.is_barred(user, **image));
         let has_future = matches!((&self.focus, through), (Focus::Everybody(_), UserOrGroup::Group(_)));
         match users.is_empty() {
-            true if route.users.is_none() => Some(("any member".to_owned(), route.images.len())),
             true => has_future.then(|| ("future members".to_owned(), route.images.len())),
             false => Some((named(&users), route.images.iter().filter(is_open).count())),
         }
@@ -232,7 +222,7 @@ impl fmt::Display for Remaining {
             for (whom, route) in granted.iter().filter_map(|whom| access.routes.get_key_value(whom)) {
                 let is_barred =
                     |user: &&UserName| route.images.iter().any(|image| access.is_barred(user, *image));
-                let barred = Vec::from_iter(route.users.iter().flatten().filter(is_barred));
+                let barred = Vec::from_iter(route.users.iter().filter(is_barred));
                 if !barred.is_empty() {
                     clauses.push(format!(
                         "the views of {whom} are not for {}, whom you have revoked or blocked",
@@ -259,13 +249,7 @@ impl LoggedIn {
                 .timeout(self.timeout)
                 .into_future()
         });
-        let states = match pages.buffered(AT_A_TIME).try_concat().await {
-            Err(error) if error.needs_upgrade() => {
-                let each = stream::iter(images.to_vec()).map(|image| self.grants_in_details(image));
-                each.buffered(AT_A_TIME).try_collect().await?
-            }
-            states => states?,
-        };
+        let states: Vec<_> = pages.buffered(AT_A_TIME).try_concat().await?;
         let queue = self.queue();
         let ending_of = queue.endings();
         let mut grants = Vec::new();
@@ -279,20 +263,6 @@ impl LoggedIn {
         Ok(grants)
     }
 
-    /// What a cluster before version 3 tells of the grants of an image.
-    async fn grants_in_details(&self, image: ImageId) -> Result<(ImageId, Vec<GrantState>), ClientError> {
-        let details = match self.client.image(self.user.clone(), image).timeout(self.timeout).await {
-            Err(ClientError::Refused(Refusal::UnknownImage { .. } | Refusal::NoGrant { .. })) => {
-                return Ok((image, Vec::new()));
-            }
-            details => details?,
-        };
-        let photo = Sharing { details, views: Vec::new() };
-        let states =
-            photo.grants().map(|(whom, grant)| GrantState { grantee: whom.grantee(), grant, ending: None });
-        Ok((image, states.collect()))
-    }
-
     /// Who can open these images of the user now.
     pub async fn access(&self, images: &[ImageId]) -> Result<Access, ClientError> {
         let mut routes = BTreeMap::<_, Route>::new();
@@ -302,10 +272,10 @@ impl LoggedIn {
         routes.remove(&UserOrGroup::User(self.user.clone()));
         for (through, route) in &mut routes {
             let users = match through {
-                UserOrGroup::User(user) => Some(vec![user.clone()]),
+                UserOrGroup::User(user) => vec![user.clone()],
                 UserOrGroup::Group(group) => self.group_viewers(group, &route.images).await?,
             };
-            route.users = users.map(|users| users.into_iter().filter(|user| *user != self.user).collect());
+            route.users = users.into_iter().filter(|user| *user != self.user).collect();
         }
         let mut access = Access { routes, ..Access::default() };
         let shared =
@@ -338,21 +308,20 @@ impl LoggedIn {
         &self,
         group: &GroupName,
         images: &BTreeSet<ImageId>,
-    ) -> Result<Option<Vec<UserName>>, ClientError> {
+    ) -> Result<Vec<UserName>, ClientError> {
         match self.group_members(group).await {
             Err(ClientError::Refused(Refusal::NotMember { .. })) => {}
-            members => return Ok(Some(members?.into_iter().map(|(user, _)| user).collect())),
+            members => return Ok(members?.into_iter().map(|(user, _)| user).collect()),
         }
         for &image in images {
             let question = GroupViewers { owner: self.user.clone(), image, group: group.clone() };
             match self.client.query(question).timeout(self.timeout).await {
-                Err(error) if error.needs_upgrade() => return Ok(None),
                 // The last view of this photo has just been used.
                 Ok(users) if users.is_empty() => {}
-                users => return users.map(Some),
+                users => return users,
             }
         }
-        Ok(Some(Vec::new()))
+        Ok(Vec::new())
     }
 
     /// The access to these images of the user, after a change.
@@ -362,7 +331,6 @@ impl LoggedIn {
         if access.is_ok() && matches!(&focus, Focus::Everybody(revoked) if !revoked.is_empty()) {
             match self.access_to_duplicates(images).await {
                 Ok(found) => duplicates = found,
-                Err(error) if error.needs_upgrade() => {}
                 Err(error) => access = Err(error),
             }
         }

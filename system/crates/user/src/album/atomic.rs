@@ -12,8 +12,8 @@ use veil_types::UserName;
 use crate::{LoggedIn, QueuedChange, Settled, Submitted, UserError};
 
 impl LoggedIn {
-    /// Makes grants and revocations, and the answer that ends an approval, all or none. If the cluster is too old for
-    /// that or does not answer, they are [submitted one by one](Self::submit_all), as other changes are.
+    /// Makes grants and revocations, and the answer that ends an approval, all or none. If the cluster does not answer,
+    /// they are queued, as other changes are.
     pub async fn submit_together(
         &self,
         changes: &[QueuedChange],
@@ -50,9 +50,6 @@ impl LoggedIn {
         let sent = sent.await;
         let must_wait = |error: &ClientError| error.is_unanswered() && is_repeatable;
         match sent {
-            Err(UserError::Client(error)) if error.needs_upgrade() => {
-                self.submit_all(changes.to_vec(), on_settled).await
-            }
             Err(UserError::Client(error)) if must_wait(&error) => queue.add_all(changes),
             Err(UserError::Delivering { .. }) => queue.add_all(changes),
             sent => sent,

@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use veil_client::ClientError;
 use veil_directory::{
-    AnswerRequest, AskForViews, Describe, Refusal, SetGrant, SetGroupGrant, check_title,
+    AnswerRequest, AskForViews, Refusal, SetGrant, SetGroupGrant,
     extension::album::{
         AlbumId, Ending, FindAlbum, MAX_PHOTOS_AT_ONCE, MovePhotos, RenameAlbum, WHOLE_ALBUM,
-        album_name_taken,
     },
 };
 use veil_types::{ImageId, UserName};
 
-use super::{Album, AlbumName, Sharing, access::PhotoGrant, split_note, split_title};
+use super::{Album, AlbumName, Sharing, access::PhotoGrant, split_note};
 use crate::{LoggedIn, QueuedChange, UserOrGroup, journal::Noted, queue::AT_A_TIME};
 
 /// What approving a request does.
@@ -118,16 +117,6 @@ impl LoggedIn {
         Some(QueuedChange::Ask(AskForViews { user: self.user.clone(), image, views, note }))
     }
 
-    /// The changes of an [approval](Self::approval).
-    pub async fn approvals(
-        &self,
-        image: ImageId,
-        user: &UserName,
-        views: Option<u32>,
-    ) -> Result<Vec<QueuedChange>, ClientError> {
-        Ok(self.approval(image, user, views).await?.changes)
-    }
-
     /// What approves the request of `user` for `image`, with `views` or else what was asked for. A request for an album
     /// covers those of its photos that the user was granted, unless they were taken back. Nobody is left with fewer views.
     pub async fn approval(
@@ -211,56 +200,25 @@ impl LoggedIn {
         for some in images.chunks(MAX_PHOTOS_AT_ONCE) {
             let name = album.map(ToString::to_string);
             let command = MovePhotos { owner: self.user.clone(), images: some.to_vec(), album: name };
-            match self.client.execute(command).timeout(self.timeout).await {
-                Err(error) if error.needs_upgrade() => return self.move_each(images, album).await,
-                moved => moved?,
-            }
+            self.client.execute(command).timeout(self.timeout).await?;
         }
         Ok(())
     }
 
-    /// The id of one of the user's albums. `None` before cluster version 3.
-    pub async fn album_id(&self, album: &Album) -> Result<Option<AlbumId>, ClientError> {
+    /// The id of one of the user's albums.
+    pub async fn album_id(&self, album: &Album) -> Result<AlbumId, ClientError> {
         let question = FindAlbum { owner: self.user.clone(), name: album.name.clone() };
-        match self.client.query(question).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Ok(None),
-            id => id.map(Some),
-        }
+        self.client.query(question).timeout(self.timeout).await
     }
 
     /// Gives one of the user's albums a name that none of the others has.
     pub async fn rename_album(&self, album: &Album, name: &AlbumName) -> Result<(), ClientError> {
-        if let Some(id) = self.album_id(album).await? {
-            let command = RenameAlbum { owner: self.user.clone(), album: id, name: name.to_string() };
-            self.client.execute(command).timeout(self.timeout).await?;
-            // A backup may not know the id, so a rename is repeated as a move.
-            let moved = MovePhotos {
-                owner: self.user.clone(),
-                images: album.images(),
-                album: Some(name.to_string()),
-            };
-            self.journal().record(Noted::Extension(moved.into()));
-            return Ok(());
-        }
-        let albums = Album::all(self.own_images().await?);
-        if albums.iter().any(|other| other.name == name.as_str() && other.name != album.name) {
-            return Err(album_name_taken().into());
-        }
-        self.move_each(&album.images(), Some(name)).await
-    }
-
-    /// Before cluster version 3, each title is a request of its own.
-    async fn move_each(&self, images: &[ImageId], album: Option<&AlbumName>) -> Result<(), ClientError> {
-        let mut changes = Vec::new();
-        for Sharing { details, .. } in self.sharing(images).await? {
-            let (_, name) = split_title(&details.title);
-            let title = album.map_or_else(|| name.to_owned(), |album| album.title(name));
-            check_title(&title)?;
-            let (owner, image, description) = (self.user.clone(), details.image, details.description);
-            changes.push(Describe { owner, image, title, description });
-        }
-        let each = stream::iter(changes)
-            .map(async |change| self.client.describe(change).timeout(self.timeout).await);
-        each.buffer_unordered(AT_A_TIME).try_collect().await
+        let (id, name) = (self.album_id(album).await?, name.to_string());
+        let command = RenameAlbum { owner: self.user.clone(), album: id, name: name.clone() };
+        self.client.execute(command).timeout(self.timeout).await?;
+        // A backup may not know the id, so a rename is repeated as a move.
+        let moved = MovePhotos { owner: self.user.clone(), images: album.images(), album: Some(name) };
+        self.journal().record(Noted::Extension(moved.into()));
+        Ok(())
     }
 }

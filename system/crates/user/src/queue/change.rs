@@ -58,7 +58,7 @@ impl QueuedChange {
     ) -> Result<(), ClientError> {
         if let Self::End(SetGrant { owner, image, viewer, .. }) = self.clone() {
             let shares = vec![Share { grantee: Grantee::User(viewer), views: 0, images: vec![image] }];
-            // It is idempotent, so it does not need the turn. An older cluster bars nobody.
+            // It is idempotent, so it does not need the turn. The previous release bars nobody.
             match client
                 .execute(EndGrants(SetGrants { owner, shares, answer: None }))
                 .deadline(deadline)

@@ -30,8 +30,7 @@ pub struct PhotoHistory {
 }
 
 impl LoggedIn {
-    /// The history of a photo that is to have this title and these viewers. Before cluster version 3, it has
-    /// only what this device has sealed.
+    /// The history of a photo that is to have this title and these viewers.
     pub async fn photo_history(
         &self,
         photo: &Photo,
@@ -114,9 +113,6 @@ impl LoggedIn {
 
     async fn sealed_from(&self, digest: Option<[u8; 32]>) -> Result<Vec<SealedAs>, ClientError> {
         let Some(digest) = digest else { return Ok(Vec::new()) };
-        match self.client.query(SealedFrom { owner: self.user.clone(), digest }).timeout(self.timeout).await {
-            Err(error) if error.needs_upgrade() => Ok(Vec::new()),
-            found => found,
-        }
+        self.client.query(SealedFrom { owner: self.user.clone(), digest }).timeout(self.timeout).await
     }
 }

@@ -276,16 +276,6 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_format_that_the_cluster_does_not_take_yet_is_explained_and_stops_no_batch() {
-        let refusal = veil_directory::Directory::default().require_version(2).unwrap_err();
-        let error = crate::UserError::Client(refusal.into());
-        assert!(error.is_about_photo());
-        assert!(
-            error.to_string().contains("other than JPEG and PNG: convert the photo, or ask the operator")
-        );
-    }
-
     fn test_photo() -> Vec<u8> {
         let mut file = io::Cursor::new(Vec::new());
         image::RgbImage::new(30, 20).write_to(&mut file, image::ImageFormat::Jpeg).unwrap();

@@ -109,7 +109,7 @@ pub enum CopyState {
     Kept,
     /// The user is online, and reports no obstacle.
     Pending,
-    /// The user's peer is too old to report obstacles and to ask for callbacks.
+    /// Means the same. A leader of the previous release says so of a peer that has not polled for signals yet.
     OldPeer,
     /// The user's peer reports this.
     Obstructed(Obstacle),

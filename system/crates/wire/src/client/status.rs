@@ -103,9 +103,6 @@ pub struct NodeVersions {
 }
 
 impl NodeVersions {
-    /// Those of a node that is too old to be asked.
-    pub const UNVERSIONED: Self = Self { cluster: 1, supported: VersionRange::only(1), held_at: None };
-
     /// The highest version to which this node lets the cluster rise.
     pub fn allowed(&self) -> u16 {
         self.supported.newest.min(self.held_at.unwrap_or(u16::MAX))

@@ -12,7 +12,7 @@ use veil_env::network::{BoxedStream, Listener, Pipes};
 
 use super::*;
 use crate::{
-    client::{Asked, extension::AnyAsked},
+    client::Asked,
     connections::Connections,
     frame::{Envelope, from_frame, ping_frame},
     server::{Caller, Service, serve},
@@ -150,12 +150,10 @@ async fn a_paused_node_keeps_its_requests_and_is_seldom_dialled() {
     assert!(router.dialled() <= 11, "{}", router.dialled());
 }
 
-/// That is why earlier releases answer it.
 #[test]
 fn a_ping_is_an_unknown_request() {
     let [client, cluster] = [Link::Client, Link::Cluster].map(|link| ping_frame(link, 7).unwrap());
     assert_eq!(&client[..], b"\xfd\x07\0\0\0\0\0\0\x40\0\xf9");
     assert!(from_frame::<Envelope<Asked>>(&client).unwrap_err().is_unknown_variant());
-    assert!(from_frame::<Envelope<AnyAsked>>(&client).unwrap_err().is_unknown_variant());
     assert!(from_frame::<Envelope<Link>>(&cluster).unwrap_err().is_unknown_variant());
 }

@@ -14,7 +14,7 @@ use tokio::{
 use veil_env::{executor, network::Network};
 
 use super::OPEN_LIMIT;
-use crate::{connection::Connection, frame::NEGOTIATED};
+use crate::connection::Connection;
 
 /// The silence before a ping, without two round trips. A client's long poll for the leader is answered sooner.
 const QUIET: Duration = Duration::from_millis(1_500);
@@ -56,8 +56,7 @@ async fn watch<Q: Serialize, A: DeserializeOwned + Send + 'static>(
 ) {
     let mut connection = current.lock().clone();
     let (mut opened, mut backoff) = (Instant::now(), 1);
-    // Without negotiation, the other side would close the connection at a ping.
-    while !connection.is_closed() && connection.require(NEGOTIATED).is_ok() {
+    while !connection.is_closed() {
         let (activity, now) = (connection.activity(), Instant::now());
         let quiet = QUIET + 2 * connection.round_trip();
         let due = activity.silent_since.unwrap_or(now) + quiet;

@@ -29,10 +29,7 @@ use super::{Caller, HELLO_TIMEOUT, Opened, Service};
 use crate::{
     budget::{Account, Charge},
     connections::Entering,
-    frame::{
-        Envelope, Link, NEGOTIATED, PING, UNSUPPORTED, Unsupported, WireError, from_frame, handshake,
-        to_frame,
-    },
+    frame::{Envelope, Link, PING, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, to_frame},
     intake::{Arrived, Intake, UNASKED},
     outflow::{Outgoing, write_frames},
 };
@@ -74,13 +71,7 @@ pub(super) async fn serve_stream<S: Service>(
     };
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let connection = NEXT.fetch_add(1, Ordering::Relaxed);
-    let caller = Caller {
-        address,
-        standing,
-        connection,
-        protocol: frames.codec().protocol(),
-        conduct: slot.conduct(),
-    };
+    let caller = Caller { address, standing, connection, conduct: slot.conduct() };
     if matches!(standing, Standing::Operator | Standing::Node) {
         caller.vouch();
     }
@@ -88,8 +79,7 @@ pub(super) async fn serve_stream<S: Service>(
     let _connected = Connected { service: service.clone(), caller: caller.clone() };
     let mut parts = frames.into_parts();
     parts.codec.set_limit(link.request_limit());
-    let unsupported =
-        (parts.codec.protocol() >= NEGOTIATED).then_some(Unsupported { speaks: link.protocols() });
+    let unsupported = Unsupported { speaks: link.protocols() };
     let unasked = match link {
         Link::Client | Link::Peer => UNASKED,
         // Other nodes are trusted.
@@ -140,8 +130,8 @@ struct Asking<S: Service> {
     caller: Caller,
     account: Account,
     answers: mpsc::Sender<Leaving>,
-    /// The answer to an unknown request, if the client can read it.
-    unsupported: Option<Unsupported>,
+    /// The answer to an unknown request.
+    unsupported: Unsupported,
 }
 
 impl<S: Service> Clone for Asking<S> {
@@ -171,17 +161,17 @@ enum Task<S: Service> {
 /// Decodes a request, or gives the answer that it is unknown.
 fn read_request<Q: serde::de::DeserializeOwned>(
     frame: &[u8],
-    unsupported: Option<Unsupported>,
+    unsupported: Unsupported,
 ) -> Result<Result<Envelope<Q>, Envelope<Unsupported>>, Malformed> {
-    match (from_frame(frame), unsupported) {
-        (Err(error), Some(body)) => {
+    match from_frame(frame) {
+        Err(error) => {
             let id: u64 = untrusted::decode_first(&mut &frame[..])?;
             if !error.is_unknown_variant() && id & PING == 0 {
                 return Err(error);
             }
-            Ok(Err(Envelope { id: id | UNSUPPORTED, body }))
+            Ok(Err(Envelope { id: id | UNSUPPORTED, body: unsupported }))
         }
-        (decoded, _) => decoded.map(Ok),
+        Ok(request) => Ok(Ok(request)),
     }
 }
 

@@ -12,7 +12,7 @@ use veil_env::network::{Network, Pipes};
 use super::*;
 use crate::{
     connection::{CallError, Connection},
-    frame::{Envelope, PROTOCOL_VERSION, from_frame, handshake, to_frame},
+    frame::{Envelope, from_frame, handshake, to_frame},
     limits::Limits,
 };
 
@@ -284,12 +284,12 @@ async fn answers_that_nobody_reads_are_not_piled_up_nor_made() {
 async fn what_comes_together_with_the_hello_is_answered() {
     let (network, _serving) = picky(1 << 20).await;
     let mut stream = network.dial("node").await.unwrap();
-    let hello = [&b"\0\0\0\x06VEIL"[..], &[PROTOCOL_VERSION as u8, 0]].concat();
+    let hello = b"\0\0\0\x08VEIL\xfb\x0c\0\0\0\0\0\x02\x11\x12";
     // Request 5, which is three bytes long.
     stream.write_all(&[&hello[..], b"\0\0\0\x05\x05\x03abc"].concat()).await.unwrap();
-    let mut answer = [0; 18];
+    let mut answer = [0; 24];
     stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer, *b"\0\0\0\x08VEIL\xfb\x0c\0\0\0\0\0\x02\x05\x03");
+    assert_eq!(answer[..], [&hello[..], b"\0\0\0\x02\x05\x03"].concat());
 }
 
 /// A service that knows two requests, `Ok` and `Err`.
@@ -321,8 +321,6 @@ async fn an_unknown_request_of_any_size_is_unsupported_and_the_connection_goes_o
         );
         assert!(connection.call(&(0, vec![0; size].into())).await.unwrap());
     }
-    connection.require(speaks.newest).unwrap();
-    assert!(matches!(connection.require(speaks.newest + 1), Err(CallError::Unsupported { .. })));
 }
 
 #[tokio::test(start_paused = true)]

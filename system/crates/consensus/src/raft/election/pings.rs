@@ -23,16 +23,11 @@ use veil_types::NodeId;
 
 use crate::raft::{
     Consensus,
-    network::{
-        contacts::ClusterConnection,
-        message::{ClusterAnswer, RaftMessage},
-    },
+    network::message::{ClusterAnswer, RaftMessage},
     tracking::{stalls, suspicion::Attention},
     types::{MemberRecord, Vote},
 };
 
-/// The first version of the protocol with pings and quiescence.
-const PROTOCOL: u16 = 14;
 /// How long quiescence lasts.
 pub(crate) const QUIESCENCE: Duration = Duration::from_secs(1);
 /// How often the leader renews its quiescence. The remainder is for the round trip.
@@ -95,11 +90,6 @@ impl Consensus {
         Some((metrics.vote, metrics.membership_config.get_node(&leader)?.clone()))
     }
 
-    /// The open connection to a member that knows pings and quiescence.
-    fn ping_connection(&self, record: &MemberRecord) -> Option<ClusterConnection> {
-        self.contacts.get(record.member.id, record).filter(|contact| contact.require(PROTOCOL).is_ok())
-    }
-
     /// How long the leader may take to answer an urgent ping, without the round trip.
     pub(crate) fn ping_timeout(&self) -> Duration {
         self.contacts.evidence(|evidence| evidence.stalls.timeout(self.lease, Instant::now()))
@@ -119,7 +109,8 @@ impl Consensus {
             if ping.is_none() {
                 unanswered = Duration::ZERO;
                 ping = self
-                    .ping_connection(leader)
+                    .contacts
+                    .get(id, leader)
                     .map(|contact| async move { contact.call(request).await }.boxed());
             }
             let slept = Instant::now();
@@ -166,7 +157,7 @@ impl Consensus {
     /// Makes the other followers check the leader, too. The user may have told only this one.
     fn ask_followers_to_check(&self, vote: Vote, leader: NodeId) {
         for (record, contact) in self.contacts.all() {
-            if record.member.id != leader && contact.require(PROTOCOL).is_ok() {
+            if record.member.id != leader {
                 let ping = self.contacts.addressed(&record, RaftMessage::Ping(vote));
                 executor::spawn(async move { drop(timeout(QUIESCENCE, contact.call(&ping)).await) });
             }
@@ -207,7 +198,7 @@ impl Consensus {
             self.leading_vote().filter(|_| self.contacts.quiescence.is_idle() && !self.is_stepping_down())?;
         let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
         let others = membership.nodes().filter(|(id, _)| *id != self.raft.node_id());
-        let others = others.map(|(_, record)| Some((record, self.ping_connection(record)?)));
+        let others = others.map(|(_, record)| Some((record, self.contacts.get(record.member.id, record)?)));
         let telling = others.collect::<Option<Vec<_>>>()?.into_iter().map(|(record, contact)| async move {
             let answer = contact.call(&self.contacts.addressed(record, RaftMessage::Rest(vote))).await;
             matches!(answer, Ok(ClusterAnswer::Noted))
@@ -218,8 +209,9 @@ impl Consensus {
     /// Answers the announcement of quiescence, which came on `connection`.
     pub(crate) fn answer_quiescence(&self, vote: Vote, connection: u64) -> ClusterAnswer {
         // A follower that cannot ping its leader needs the heartbeats.
-        let followed =
-            self.followed().filter(|(own, leader)| *own == vote && self.ping_connection(leader).is_some());
+        let followed = self
+            .followed()
+            .filter(|(own, leader)| *own == vote && self.contacts.get(leader.member.id, leader).is_some());
         let Some((_, leader)) = followed else {
             return ClusterAnswer::Failed("this node has no connection to that leader".to_owned());
         };

@@ -13,7 +13,7 @@ use std::{
 };
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
-use veil_directory::{Refusal, extension::LogEntry, extension::hold::OldViews, legacy::FirstDirectory};
+use veil_directory::{Command, Refusal, extension::hold::OldViews, legacy::FirstDirectory};
 use veil_env::{disk::Disk, network::Network};
 use veil_types::{Member, NodeId};
 
@@ -186,21 +186,17 @@ impl Survivor {
         futures_util::future::join_all(asking).await.into_iter().flatten().collect()
     }
 
-    /// Makes this node the only member. Its disk gets the number `fresh`.
-    ///
-    /// # Errors
-    /// If the folder cannot be written. The recovery may then be incomplete, and can be repeated.
-    pub fn recover(self, fresh: DiskId) -> Result<(), RecoverError> {
-        self.recover_after(fresh, &[])
-    }
-
     /// The entries that record the recovery as a restore at this time, so that devices repeat what was lost.
-    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<LogEntry>, Refusal> {
+    pub fn rollback_entries(&self, now_ms: u64, views: OldViews) -> Result<Vec<Command>, Refusal> {
         self.machine.directory.rollback_entries(now_ms, views)
     }
 
-    /// The membership follows the `commands`, so that no interrupted recovery can serve without them.
-    pub fn recover_after(mut self, fresh: DiskId, commands: &[LogEntry]) -> Result<(), RecoverError> {
+    /// Makes this node the only member. Its disk gets the number `fresh`. The membership follows the `commands`, so that no
+    /// interrupted recovery can serve without them.
+    ///
+    /// # Errors
+    /// If the folder cannot be written. The recovery may then be incomplete, and can be repeated.
+    pub fn recover(mut self, fresh: DiskId, commands: &[Command]) -> Result<(), RecoverError> {
         let state = self.journal.state();
         let before = self.machine.applied;
         let voted = state.vote.map_or(0, |vote| vote.leader_id.term);
@@ -211,7 +207,7 @@ impl Survivor {
         let members =
             Membership::new(vec![BTreeSet::from([self.node])], BTreeMap::from([(self.node, record)]));
         let members = members.map_err(|error| RecoverError::Unusable(error.to_string()))?;
-        let payloads = commands.iter().map(|command| Proposal::of(command).map(EntryPayload::Normal));
+        let payloads = commands.iter().map(|command| Proposal::new(command).map(EntryPayload::Normal));
         let encoded =
             payloads.chain([Ok(EntryPayload::Membership(members))]).zip(first..).map(|(payload, index)| {
                 let entry = Entry { log_id: log_id(index), payload: payload.map_err(io::Error::other)? };
@@ -243,10 +239,10 @@ fn apply(machine: &mut MachineState, entry: Entry) -> io::Result<()> {
                 FirstDirectory::apply_late(&machine.directory, commands).map_err(io::Error::other)?;
         }
         EntryPayload::Normal(proposal) => {
-            let command = proposal.entry().map_err(io::Error::other)?;
+            let command = proposal.command().map_err(io::Error::other)?;
             command.action.check_supported().map_err(io::Error::other)?;
             // Nobody waits for the answer.
-            let _ = machine.directory.apply_entry(command);
+            let _ = machine.directory.apply(command);
         }
         EntryPayload::Membership(members) => {
             machine.membership = StoredMembership::new(Some(entry.log_id), members);

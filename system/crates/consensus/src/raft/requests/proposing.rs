@@ -7,10 +7,7 @@ use openraft::{
     raft::ClientWriteResponse,
 };
 use tokio::time::Instant;
-use veil_directory::{
-    Action, Actor, Applied, Refusal,
-    extension::{AnyAction, LogEntry},
-};
+use veil_directory::{Action, Actor, Applied, Command, Refusal};
 use veil_env::executor;
 use veil_types::{
     Member, RequestId,
@@ -25,7 +22,6 @@ use crate::{
         tracking::clocks::Unfit,
         types::{Acting, Proposal, TypeConfig},
     },
-    replicated_log,
 };
 
 /// Raft's answer to a proposal.
@@ -43,23 +39,13 @@ impl Consensus {
         actor: Actor,
         action: Action,
     ) -> Result<Applied, ProposeError> {
-        self.propose_entry(request, actor, AnyAction::Base(action)).await
-    }
-
-    pub(super) async fn propose_entry(
-        &self,
-        request: RequestId,
-        actor: Actor,
-        action: AnyAction,
-    ) -> Result<Applied, ProposeError> {
-        replicated_log::check_version(self, action.required_version()).await?;
         let at_ms = match self.time_for(request) {
             Ok(at_ms) => at_ms,
             Err(_) if !self.leads() => return Err(ProposeError::NotLeader),
             Err(Unfit::Node(error)) => return Err(ProposeError::Clock(error)),
             Err(Unfit::Request(refusal)) => return Err(ProposeError::Declined(refusal)),
         };
-        let proposal = Proposal::of(&LogEntry { request, at_ms, actor, action });
+        let proposal = Proposal::new(&Command { request, at_ms, actor, action });
         // An entry that does not fit into a frame between nodes would never reach a follower.
         let size = proposal.as_ref().map_or(u64::MAX, |proposal| proposal.size() as u64);
         let Some(proposal) = proposal.ok().filter(|_| size <= COMMAND_LIMIT) else {
@@ -86,11 +72,11 @@ impl Consensus {
         }
         if is_planted(Mutant::EarlyAck)
             && self.leads()
-            && let Ok(command) = proposal.entry()
+            && let Ok(command) = proposal.command()
         {
             let raft = self.raft.clone();
             executor::spawn(async move { raft.client_write(proposal).await });
-            return Ok(self.directory().clone().apply_entry(command));
+            return Ok(self.directory().clone().apply(command));
         }
         let proposed = Instant::now();
         let written = tokio::select! {
@@ -145,7 +131,6 @@ impl Consensus {
         if leader.id == *self.raft.node_id() {
             return self.propose(request, actor, action).await;
         }
-        replicated_log::check_version(self, action.required_version()).await?;
         self.check_leader(false);
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT + 2 * self.round_trip().bound()).await {

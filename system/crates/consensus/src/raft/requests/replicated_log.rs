@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
-use veil_directory::{Action, Actor, Applied, extension::AnyAction};
+use veil_directory::{Action, Actor, Applied};
 use veil_types::{Member, NodeId, RequestId};
 use veil_wire::client::{Leadership, MemberError, MemberRole, NodeTiming};
 
@@ -20,16 +20,7 @@ impl ReplicatedLog for Consensus {
         actor: Actor,
         action: Action,
     ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
-        self.propose_any(request, actor, AnyAction::Base(action))
-    }
-
-    fn propose_any(
-        &self,
-        request: RequestId,
-        actor: Actor,
-        action: AnyAction,
-    ) -> BoxFuture<'_, Result<Applied, ProposeError>> {
-        Box::pin(self.propose_entry(request, actor, action))
+        Box::pin(self.propose(request, actor, action))
     }
 
     fn propose_to<'a>(

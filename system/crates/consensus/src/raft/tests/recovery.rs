@@ -81,14 +81,14 @@ fn a_recovery_that_was_cut_short_anywhere_can_be_done_again() {
         let disk = nearly_full(place.0, place.1);
         let found = survivor(&disk).unwrap();
         disk.fail_after(1);
-        let cut = found.recover(disk_id(7)).is_err();
+        let cut = found.recover(disk_id(7), &[]).is_err();
         disk.crash(&Crash::Prefix(0));
         let mut number = 7;
         match survivor(&disk) {
             Err(RecoverError::Alone { node: 1 }) => {}
             Ok(again) if cut => {
                 (cuts, number) = (cuts + 1, 8);
-                again.recover(disk_id(number)).unwrap();
+                again.recover(disk_id(number), &[]).unwrap();
             }
             other => panic!("{place:?}: {:?}", other.map(|found| found.contents())),
         }
@@ -106,7 +106,7 @@ fn a_cluster_is_recovered_from_a_disk_whose_snapshot_is_ahead_of_its_log() {
     let membership = StoredMembership::new(Some(log_id(0)), three(disk_id(1), 0));
     let received = MachineState { applied: Some(covered), membership, ..MachineState::default() };
     SnapshotStore::open(Arc::new(disk.clone())).unwrap().0.write(&received).unwrap();
-    survivor(&disk).unwrap().recover(disk_id(7)).unwrap();
+    survivor(&disk).unwrap().recover(disk_id(7), &[]).unwrap();
     assert_eq!((state(&disk).purged, state(&disk).last), (Some(covered), Some(covered.index + 1)));
     assert!(matches!(survivor(&disk), Err(RecoverError::Alone { node: 1 })));
 }
@@ -114,13 +114,13 @@ fn a_cluster_is_recovered_from_a_disk_whose_snapshot_is_ahead_of_its_log() {
 #[test]
 fn a_cluster_is_recovered_from_a_disk_twice_and_the_disk_knows_both_its_former_numbers() {
     let disk = nearly_full(512, 0);
-    survivor(&disk).unwrap().recover(disk_id(7)).unwrap();
+    survivor(&disk).unwrap().recover(disk_id(7), &[]).unwrap();
     let mut grown = journal(&disk);
     let next = grown.state().last.unwrap() + 1;
     append(&mut grown, next, EntryPayload::Membership(three(disk_id(7), 0)));
     grown.flush().unwrap();
     drop(grown);
-    survivor(&disk).unwrap().recover(disk_id(8)).unwrap();
+    survivor(&disk).unwrap().recover(disk_id(8), &[]).unwrap();
     assert_eq!((state(&disk).recovered, state(&disk).disk), (vec![disk_id(1), disk_id(7)], Some(disk_id(8))));
 }
 
@@ -134,7 +134,7 @@ async fn only_who_means_the_disk_from_before_a_recovery_is_told_of_it() {
         cluster.stop_node(id).await;
     }
     let disk = cluster.copy_of_disk(1);
-    survivor(&disk).unwrap().recover(disk_id(7)).unwrap();
+    survivor(&disk).unwrap().recover(disk_id(7), &[]).unwrap();
     cluster.restore(1, disk);
     cluster.start_node(1).await;
     cluster.write(100).await;
