@@ -57,14 +57,13 @@ pub use self::{
         restoring::{fetch_missing, set_damaged_aside},
         thumbnails::{GalleryImage, ThumbnailError, Thumbnails, fetch_thumbnails, gallery},
     },
-    running::{Settings, run},
+    running::{Hooks, Settings, run},
     sending::{Deliveries, SendError, SendProgress, deliver, grant_views, offer},
     sharing::delivery::{Delivery, deliveries},
     watched::WatchRule,
 };
 pub use self::{
     reconcile::Returning,
-    running::{Options, run_with},
     second_copies::{Erased, UndeleteError, erase_deleted, undelete},
     session::Route,
     sharing::undelivered,

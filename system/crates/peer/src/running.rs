@@ -70,6 +70,8 @@ pub struct Settings {
     pub address: Option<String>,
     /// How much it sends at most to all others together, bytes per second.
     pub limit: Option<u64>,
+    /// The space for the images of each other user, bytes, unless it is the default.
+    pub quota: Option<u64>,
     /// Whose images it fetches automatically.
     pub accept: Accept,
     /// Whose images it holds for others. These users have to name this one as a keeper.
@@ -82,10 +84,8 @@ pub struct Settings {
     pub watch: Option<WatchRule>,
 }
 
-/// What [`Settings`] and [`Event`], which are exhaustive, have no room for.
-pub struct Options {
-    /// The space for the images of each other user, bytes, unless it is the default.
-    pub quota: Option<u64>,
+/// How a peer calls back the program that runs it.
+pub struct Hooks {
     /// Is told what is undelivered.
     pub on_report: Box<dyn Fn(Report) + Send + Sync>,
     /// Is told how many of the user's missing photos have arrived.
@@ -96,31 +96,25 @@ pub struct Options {
     pub route: Option<Box<dyn Route>>,
 }
 
+impl Default for Hooks {
+    fn default() -> Self {
+        Self {
+            on_report: Box::new(drop),
+            on_returning: Box::new(drop),
+            on_login: Box::new(drop),
+            route: None,
+        }
+    }
+}
+
 /// Runs a user's peer until `end` completes.
 ///
 /// # Errors
 /// If another peer of the user is running, a file or address cannot be used, or the user is logged out.
 pub async fn run(
-    me: LoggedIn,
-    settings: Settings,
-    on_event: OnEvent,
-    end: impl Future<Output = ()>,
-) -> Result<(), PeerError> {
-    let options = Options {
-        quota: None,
-        on_report: Box::new(drop),
-        on_returning: Box::new(drop),
-        on_login: Box::new(drop),
-        route: None,
-    };
-    run_with(me, settings, options, on_event, end).await
-}
-
-/// Like [`run`], with further options.
-pub async fn run_with(
     mut me: LoggedIn,
     settings: Settings,
-    options: Options,
+    hooks: Hooks,
     on_event: OnEvent,
     end: impl Future<Output = ()>,
 ) -> Result<(), PeerError> {
@@ -140,16 +134,15 @@ pub async fn run_with(
         }
         None => None,
     };
-    let mut peer =
-        Peer { settings, options, on_event, key, cluster, live_library, watched, was_online: false };
+    let mut peer = Peer { settings, hooks, on_event, key, cluster, live_library, watched, was_online: false };
     let mut end = pin!(end);
     while let Ended::Session { saw_outage } = Box::pin(run_session(&mut peer, &me, &mut end)).await? {
         let when = if peer.was_online { Relogin::InUse } else { Relogin::AtStart };
         me = tokio::select! {
             () = &mut end => break,
-            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage, when)) => next?,
+            next = Box::pin(session::next(me, peer.hooks.route.as_deref(), saw_outage, when)) => next?,
         };
-        (peer.options.on_login)(me.clone());
+        (peer.hooks.on_login)(me.clone());
     }
     Ok(())
 }
@@ -157,7 +150,7 @@ pub async fn run_with(
 /// What outlasts a session.
 struct Peer {
     settings: Settings,
-    options: Options,
+    hooks: Hooks,
     on_event: OnEvent,
     key: OwnKey,
     cluster: PublicKey,
@@ -178,7 +171,7 @@ async fn run_session(
     me: &LoggedIn,
     end: impl Future<Output = ()>,
 ) -> Result<Ended, PeerError> {
-    let Peer { ref options, ref on_event, ref key, cluster, ref live_library, .. } = *peer;
+    let Peer { ref hooks, ref on_event, ref key, cluster, ref live_library, .. } = *peer;
     let settings = peer.settings.clone();
     let library = live_library.library();
     let network: Arc<dyn Network> = Arc::new(Tcp::default());
@@ -200,7 +193,7 @@ async fn run_session(
         Downloads::new(me, cluster, network.clone()).telling(on_event.clone()).with_lan(lan.clone());
     downloads.reversal = Some(Arc::new(Reversal::new(me, network.clone(), Some(own_address.clone()))));
     downloads.quota =
-        Some(Arc::new(Quota::new(options.quota.unwrap_or(DEFAULT_QUOTA), live_library.clone())));
+        Some(Arc::new(Quota::new(settings.quota.unwrap_or(DEFAULT_QUOTA), live_library.clone())));
     let (told, at) = (settings.address, listening.clone());
     let address = move |own: &[IpAddr]| {
         let all = told.clone().or_else(|| addresses::announced(&at, own))?;
@@ -232,7 +225,7 @@ async fn run_session(
         keep_for_groups: settings.keep_for_groups,
     };
     let surveyor = Surveyor::new(me.clone(), policy, live_library.clone(), arrivals);
-    let reconciler = Reconciler::new(surveyor, on_event.clone(), &*options.on_returning);
+    let reconciler = Reconciler::new(surveyor, on_event.clone(), &*hooks.on_returning);
     let deliveries = live_library.deliveries();
     let signals = Signals {
         client: &client,
@@ -249,9 +242,9 @@ async fn run_session(
         Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key.clone()))) => Ok(Ended::Peer),
         Some(()) = OptionFuture::from(peer.watched.as_mut().map(|watched| watched.run(me.clone()))) => Ok(Ended::Peer),
         () = Box::pin(reconciler.run()) => Ok(Ended::Session { saw_outage: reconciler.saw_outage() }),
-        () = session::keep(me, options.route.as_deref()) => Ok(Ended::Session { saw_outage: true }),
+        () = session::keep(me, hooks.route.as_deref()) => Ok(Ended::Session { saw_outage: true }),
         never = signals.run() => match never {},
-        never = undelivered::follow(me, None, deliveries, &options.on_report) => match never {},
+        never = undelivered::follow(me, None, deliveries, &hooks.on_report) => match never {},
         error = live_library.keep_looking() => Err(error),
         error = stay_online(&client, &nodes, live_library, offers, address, on_announced, &mut online) => match error {
             ClientError::Refused(Refusal::NoSession) => Ok(Ended::Session { saw_outage: reconciler.saw_outage() }),

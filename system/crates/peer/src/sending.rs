@@ -142,7 +142,9 @@ pub async fn deliver<E: From<SendError>>(
 async fn serve(me: &LoggedIn, on_event: OnEvent) -> PeerError {
     loop {
         let settings = Settings { accept: Accept::Nobody, ..Settings::default() };
-        match run(me.clone(), settings, on_event.clone(), std::future::pending()).await {
+        match run(me.clone(), settings, crate::Hooks::default(), on_event.clone(), std::future::pending())
+            .await
+        {
             // The other peer may end before all viewers have the images.
             Err(PeerError::Keep(KeepError::Taken { .. })) | Ok(()) => sleep(LOOK).await,
             // The task that asks the cluster about the viewers gets the same error.

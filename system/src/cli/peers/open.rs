@@ -96,7 +96,7 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
             complain(with_causes(error.as_ref()));
         }
     };
-    keep(me, Settings::default(), None, &who, on_page).await
+    keep(me, Settings::default(), &who, on_page).await
 }
 
 /// Waits until the user has joined, and then runs their peer, to whose page the browser goes.
@@ -117,7 +117,7 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
             return Ok(());
         }
         welcome.close();
-        return keep(me, Settings::default(), None, &who, |place| form.answer(Ok(place))).await;
+        return keep(me, Settings::default(), &who, |place| form.answer(Ok(place))).await;
     }
 }
 

@@ -14,7 +14,7 @@ use veil_env::{
     os_error::with_causes,
 };
 use veil_page::{News, PageAddress};
-use veil_peer::{Accept, OnEvent, Options, Settings, WatchRule, undelivered::Report};
+use veil_peer::{Accept, Hooks, OnEvent, Settings, WatchRule, undelivered::Report};
 use veil_types::{GroupName, UserName, text::quantity};
 use veil_user::{LoggedIn, Relogin, Removal, UserError};
 use veil_wire::client::MAX_ADDRESSES;
@@ -186,8 +186,19 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let me = session(&who, Relogin::AtStart).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
-    let settings = Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, watch };
-    keep(me, settings, args.quota, &who, |_| {}).await
+    let settings = Settings {
+        folder,
+        listen,
+        address,
+        limit,
+        quota: args.quota,
+        accept,
+        keep_for,
+        keep_for_groups,
+        lan,
+        watch,
+    };
+    keep(me, settings, &who, |_| {}).await
 }
 
 /// The session in which a peer starts. If it has ended, the key on this device [may](Relogin) begin another one.
@@ -211,7 +222,6 @@ pub(super) async fn session(who: &UserArgs, when: Relogin) -> anyhow::Result<Log
 pub(crate) async fn keep(
     me: LoggedIn,
     settings: Settings,
-    quota: Option<u64>,
     who: &UserArgs,
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
@@ -242,7 +252,7 @@ pub(crate) async fn keep(
     });
     let told = news.clone();
     let on_login = Box::new(move |me| told.note_login(me));
-    let options = Options { quota, on_report, on_returning, on_login, route: Some(who.cluster.route()?) };
+    let hooks = Hooks { on_report, on_returning, on_login, route: Some(who.cluster.route()?) };
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;
@@ -251,7 +261,7 @@ pub(crate) async fn keep(
         pending::<Infallible>().await
     };
     let peer = async {
-        let ended = veil_peer::run_with(me, settings, options, on_event, end).await;
+        let ended = veil_peer::run(me, settings, hooks, on_event, end).await;
         news.wait_for_last_work().await;
         ended
     };

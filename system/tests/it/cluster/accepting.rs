@@ -76,7 +76,7 @@ async fn all_images_for_a_group_are_accepted_however_many_they_are() {
         }
     };
     tokio::select! {
-        ended = peer::run(me, settings, on_event, pending()) => panic!("{ended:?}"),
+        ended = peer::run(me, settings, peer::Hooks::default(), on_event, pending()) => panic!("{ended:?}"),
         title = first_not_accepted => assert_eq!(title, "for ben"),
     }
 }
