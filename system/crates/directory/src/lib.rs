@@ -10,8 +10,10 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod action;
 mod apply;
 mod authorise;
+mod backup;
 mod command;
 mod dump;
 mod effect;
@@ -21,13 +23,16 @@ mod lookup;
 mod model;
 pub mod question;
 mod quota;
+mod recovery;
 mod refusal;
 mod request;
 mod state;
 mod text;
 
 pub use self::{
+    action::{Action, Change, Draft},
     apply::Command,
+    backup::{Backup, BackupError, ImageLine},
     command::*,
     dump::*,
     effect::{Applied, Effect},

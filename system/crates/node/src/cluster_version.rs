@@ -1,12 +1,12 @@
 //! Raises the cluster version, and keeps out nodes that do not support it.
 //!
 //! The log of a new cluster, or of an earlier release, is below the version of the previous release. The leader raises that
-//! before it takes a change. Only a member that answers can prevent it: a silent one supports that version too, or has to be
+//! before it takes a change. Only a member that answers can prevent that for long: a silent one supports that version too, or has to be
 //! upgraded anyway. Any higher version takes the answers of all members.
 
 use std::{
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU16, Ordering},
     },
     time::Duration,
@@ -15,7 +15,7 @@ use std::{
 use futures_util::future::join_all;
 use tokio::{
     sync::{Mutex, RwLock, RwLockReadGuard},
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use veil_consensus::ReplicatedLog;
 use veil_directory::{Actor, CLUSTER_VERSIONS, PREVIOUS_CLUSTER_VERSION, RaiseClusterVersion, Refusal};
@@ -37,6 +37,9 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request waits for an attempt to raise the version, in addition to the round trips.
 const ON_DEMAND: Duration = Duration::from_millis(500);
+/// How long the leader waits for silent members before it raises the version without them. A cluster that passes through the
+/// version of the previous release has to assume that photos were deleted in it.
+const PATIENCE: Duration = Duration::from_secs(3);
 /// The pause between attempts to raise the version. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -68,6 +71,7 @@ pub(crate) struct ClusterVersion {
     proposing: Mutex<()>,
     /// The version that all members allowed when they were last asked.
     rising_to: AtomicU16,
+    first_attempt: OnceLock<Instant>,
     first_policy: FirstPolicy,
 }
 
@@ -88,6 +92,7 @@ impl ClusterVersion {
             members: RwLock::default(),
             proposing: Mutex::default(),
             rising_to: AtomicU16::new(0),
+            first_attempt: OnceLock::new(),
             first_policy,
         }
     }
@@ -116,13 +121,19 @@ impl ClusterVersion {
         }
     }
 
-    /// The highest version that these members allow. One that does not answer may run the previous release.
+    /// The version to which the cluster may rise without the answer of a member, which may run the previous release.
+    fn allowed_unasked(&self) -> u16 {
+        let has_waited = self.first_attempt.get().is_some_and(|began| began.elapsed() >= PATIENCE);
+        if has_waited { PREVIOUS_CLUSTER_VERSION } else { 0 }
+    }
+
+    /// The highest version that these members allow.
     async fn allowed(&self, members: &[Member]) -> Result<u16, Obstacle> {
         let answers = join_all(members.iter().map(|member| self.of(member))).await;
         members.iter().zip(answers).try_fold(self.own().allowed(), |lowest, (member, answer)| {
-            match answer?.map_or(PREVIOUS_CLUSTER_VERSION, |versions| versions.allowed()) {
-                at @ ..PREVIOUS_CLUSTER_VERSION => Err(Obstacle::Held { id: member.id, at }),
-                allowed => Ok(lowest.min(allowed)),
+            match answer?.map(|versions| versions.allowed()) {
+                Some(at @ ..PREVIOUS_CLUSTER_VERSION) => Err(Obstacle::Held { id: member.id, at }),
+                allowed => Ok(lowest.min(allowed.unwrap_or_else(|| self.allowed_unasked()))),
             }
         })
     }
@@ -198,6 +209,7 @@ impl ClusterVersion {
     /// Makes one attempt.
     async fn raise(&self, entropy: &Entropy) -> Result<(), Obstacle> {
         self.first_policy.store(entropy).await?;
+        self.first_attempt.get_or_init(Instant::now);
         let members = self.consensus.members();
         let allowed = self.allowed(&members).await;
         self.rising_to.store(*allowed.as_ref().unwrap_or(&0), Ordering::Relaxed);
@@ -210,8 +222,10 @@ impl ClusterVersion {
         // The latest membership, which may not be committed yet.
         let roles =
             self.consensus.roles().await.map_err(|error| ServiceError::Unconfirmed(error.to_string()))?;
-        let are_all_asked = alone.is_ok() && roles.iter().all(|role| members.contains(&role.member));
-        let to = if are_all_asked { allowed } else { PREVIOUS_CLUSTER_VERSION };
+        if roles.iter().any(|role| !members.contains(&role.member)) {
+            return Ok(());
+        }
+        let to = if alone.is_ok() { allowed } else { self.allowed_unasked() };
         if to > self.own().cluster {
             // The command ignores the time, so it need not wait until the clocks are compared.
             let request = RequestId::new(self.consensus.time().now_ms, entropy.bits());
@@ -268,8 +282,11 @@ mod tests {
         assert_eq!(version.allowed(std::slice::from_ref(&old)).await.unwrap(), PREVIOUS_CLUSTER_VERSION);
 
         let joining = version.admit(&old).await.unwrap();
-        version.raise(&entropy).await.unwrap();
-        assert_eq!(version.own().cluster, PREVIOUS_CLUSTER_VERSION);
+        for expected in [1, PREVIOUS_CLUSTER_VERSION] {
+            version.raise(&entropy).await.unwrap();
+            assert_eq!(version.own().cluster, expected);
+            sleep(PATIENCE).await;
+        }
         drop(joining);
         version.raise(&entropy).await.unwrap();
         assert_eq!(version.own().cluster, CLUSTER_VERSIONS.newest);

@@ -3,10 +3,8 @@
 use serde::{Deserialize, Serialize};
 use veil_types::RequestId;
 
-use super::{Action, Execute};
-use crate::{
-    Applied, Directory, Effect, NewerCluster, Permission, Refusal, at_least, refusal::VERSION_FIELD,
-};
+use super::Execute;
+use crate::{Applied, Directory, Effect, Permission, Refusal, at_least, refusal::VERSION_FIELD};
 
 /// Raises the cluster version, for good. The leader gives this command when all members support the version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,19 +28,6 @@ impl Execute for RaiseClusterVersion {
             directory.hold_unfinished_load();
         }
         Ok(Effect::Done)
-    }
-}
-
-impl Action {
-    /// Checks that this program can go on after this command of the log.
-    ///
-    /// # Errors
-    /// If it raises the cluster version too far. Later commands may be unknown, or mean something else.
-    pub fn check_supported(&self) -> Result<(), NewerCluster> {
-        match self {
-            Self::RaiseClusterVersion(raise) => NewerCluster::check(raise.to),
-            _ => Ok(()),
-        }
     }
 }
 

@@ -4,7 +4,6 @@
 //! In JSON, this is version [`DUMP_VERSION`] of the format. Content keys are wrapped with the cluster's key-encryption
 //! key, as in the log, and passwords are hashed. So a dump contains no plain secrets.
 
-mod backup;
 mod load;
 mod record;
 
@@ -13,12 +12,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 use serde::{Deserialize, Serialize};
 
 use self::record::hex_of_key;
-pub use self::{
-    backup::{Backup, BackupError, ImageLine},
-    record::{
-        AskRecord, GrantRecord, GroupMemberRecord, GroupRecord, Hex, ImageRecord, InboxRecord, JoinRecord,
-        NoticeRecord, Record, SettingsRecord, UserRecord, ViewRecord,
-    },
+pub use self::record::{
+    AskRecord, GrantRecord, GroupMemberRecord, GroupRecord, Hex, ImageRecord, InboxRecord, JoinRecord,
+    NoticeRecord, Record, SettingsRecord, UserRecord, ViewRecord,
 };
 use veil_crypto::seal::BodyHash;
 use veil_types::{

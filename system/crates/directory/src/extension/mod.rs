@@ -72,12 +72,6 @@ macro_rules! commands {
     ($($module:ident::$row:ident since $version:literal,)*) => {
         table!(ExtensionCommand: $($module::$row since $version,)*);
 
-        $(impl From<$module::$row> for crate::Action {
-            fn from(command: $module::$row) -> Self {
-                Self::Extension(command.into())
-            }
-        })*
-
         impl ExtensionCommand {
             pub(crate) fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
                 match self { $(Self::$row(command) => command.execute(directory, request),)* }

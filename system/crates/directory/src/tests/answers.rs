@@ -199,7 +199,7 @@ fn open_in_batch(fixture: &mut Fixture, batch: AcknowledgeBatch, count: u128) ->
 }
 
 fn acknowledge_batch(fixture: &mut Fixture, batch: AcknowledgeBatch) {
-    let action = batch.into();
+    let action = Action::Extension(batch.into());
     let entry = Command { request: request(5), at_ms: NOW, actor: Actor::Unauthenticated, action };
     assert_eq!(fixture.directory.apply(entry), Ok(Effect::Done));
     assert!(fixture.directory.work() <= MAX_WORK);

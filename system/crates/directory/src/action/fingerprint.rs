@@ -2,15 +2,11 @@
 
 use veil_types::{UserName, codec};
 
-use super::{
-    Action,
-    earlier_grants::{SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrantEarlier},
-    operator::SetClock,
-    record_image::RecordImage,
-    register::RegisterInvited,
-    session::{EndSession, EndSessions, LogIn},
+use super::Action;
+use crate::{
+    Actor, EndSession, EndSessions, Fingerprint, Identity, LogIn, RecordImage, RegisterInvited, SetClock,
+    SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrantEarlier, extension::ExtensionCommand,
 };
-use crate::{Actor, Fingerprint, Identity, extension::ExtensionCommand};
 
 impl Action {
     /// Whether it acknowledges answers. It then needs no space for its own, because it is idempotent.
