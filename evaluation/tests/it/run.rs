@@ -130,7 +130,7 @@ heal = "300ms"
 "#;
     let limits = r#""fault[*].elect.max <= 1m", "fault[*].unavailable.p50 <= 1m""#;
     let scenario = scenario(faults, limits).replace("for = \"9s\"", "for = \"15s\"");
-    let output = run(folder.path(), &scenario);
+    let output = run_with(folder.path(), &scenario, &["--driver=simulated"]);
     let summary = summary(&output);
     let faults = summary["faults"].as_array().unwrap();
     assert_eq!(faults.len(), 3, "{summary:#}");
@@ -159,7 +159,7 @@ heal = "300ms"
 fn an_impossible_limit_exits_1_and_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = scenario("", "\"ok_ratio < 0.01\", \"shed == 0\"").replace("for = \"9s\"", "for = \"2s\"");
-    let output = run(folder.path(), &scenario);
+    let output = run_with(folder.path(), &scenario, &["--driver=simulated"]);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(1), "{summary:#}");
     let broken: Vec<_> =

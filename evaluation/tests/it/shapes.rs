@@ -1,5 +1,5 @@
 //! Loads of odd shape: they last as their stages say, whoever asks and however long an answer may take, and what is due in
-//! them is injected.
+//! them is injected. They run on the simulated clock.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,26 +19,23 @@ struct Ran {
 
 impl Ran {
     fn of(scenario: &str) -> Self {
+        Self::with(scenario, &["--driver=simulated"])
+    }
+
+    fn with(scenario: &str, options: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("odd.toml");
         std::fs::write(&path, format!("version = 1\n{scenario}")).unwrap();
         let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .args([Path::new("run"), &path, Path::new("--json"), Path::new("--output")])
             .arg(folder.path().join("reports"))
-            // A simulation has its own photo.
-            .args((!scenario.contains("simulated")).then_some(crate::SMALL_PHOTO))
+            .args(options)
             .output()
             .unwrap();
         let summary = crate::printed::summary(&output);
         let mut runs = std::fs::read_dir(folder.path().join("reports")).unwrap();
         let directory = runs.next().unwrap().unwrap().path();
         Self { code: output.status.code().unwrap(), directory, summary, _folder: folder }
-    }
-
-    /// Without the implied limit `in_time`: a busy machine may stall for more than a second.
-    fn despite_stalls(scenario: &str) -> Self {
-        let implied = r#"["every_stage", "recovered", "half_answered", "whole_history"]"#;
-        Self::of(&format!("{scenario}[pass]\nimplied = {implied}\n"))
     }
 
     fn events(&self, kind: EventKind) -> Vec<Event> {
@@ -59,7 +56,7 @@ impl Ran {
 
 #[test]
 fn a_fault_behind_the_last_operation_is_injected_and_healed() {
-    let ran = Ran::despite_stalls(
+    let ran = Ran::of(
         r#"
 [load]
 clients = 4
@@ -80,7 +77,7 @@ heal = "1s"
 
 #[test]
 fn a_load_that_pauses_in_the_beginning_in_between_and_in_the_end_lasts_as_its_stages_say() {
-    let ran = Ran::despite_stalls(
+    let ran = Ran::of(
         r#"
 [load]
 clients = 4
@@ -122,7 +119,7 @@ target = "n2"
 
 #[test]
 fn a_timeout_that_is_longer_than_the_load_holds_up_nothing() {
-    let ran = Ran::despite_stalls(
+    let ran = Ran::of(
         r#"
 [load]
 clients = 4
@@ -140,9 +137,10 @@ target = "majority"
     assert_eq!(ran.summary["operations"]["unknown"], 0, "{:#}", ran.summary);
 }
 
+/// With real processes, whose faults take time.
 #[test]
 fn two_faults_at_one_instant_and_one_user_and_a_heal_behind_the_end() {
-    let ran = Ran::of(
+    let ran = Ran::with(
         r#"
 [load]
 clients = 1
@@ -159,6 +157,7 @@ do = "kill"
 target = "n2"
 heal = "10s"
 "#,
+        &[crate::SMALL_PHOTO],
     );
     let injected: Vec<_> = ran.events(EventKind::Fault).iter().map(|event| event.node).collect();
     assert_eq!(injected.len(), 2, "{injected:?}");
@@ -171,7 +170,7 @@ heal = "10s"
 /// Nobody can be served while every node stands still, and the nodes are equal a moment later.
 #[test]
 fn a_fault_of_all_nodes_that_stands_to_the_end_is_no_failure_of_theirs() {
-    let ran = Ran::despite_stalls(
+    let ran = Ran::of(
         r#"
 [load]
 clients = 16
@@ -191,11 +190,8 @@ target = "all"
 /// Whether the cluster would have come back is what a run with faults shows.
 #[test]
 fn a_run_after_whose_last_fault_nobody_was_answered_is_no_pass() {
-    // Simulated, because a busy machine seals nothing within the timeout, which is a failure.
     let ran = Ran::of(
         r#"
-[cluster]
-driver = "simulated"
 [load]
 clients = 4
 timeout = "100ms"
