@@ -10,8 +10,8 @@ use anyhow::{Context as _, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
 use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
 use evaluation_consistency::{Analysis, Isolation, Model, Options, Validity};
-use evaluation_run::escape;
 use loadgen_console as console;
+use loadgen_record::read::escape;
 use serde_json::{Value, json};
 
 pub(crate) const EXIT_CODES: &str = "\

@@ -8,8 +8,9 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use evaluation_consistency::Writer;
-use evaluation_run::standard::Events;
-use loadgen_record::{EventKind, HistoryReader, clients::Clients, evidence::Evidence, file, read_events};
+use loadgen_record::{
+    EventKind, HistoryReader, clients::Clients, evidence::Evidence, file, read::standard::Events, read_events,
+};
 
 use serde_json::{Value, json};
 
@@ -65,7 +66,7 @@ pub(crate) fn main(ExportArgs { run, format, output }: &ExportArgs) -> anyhow::R
         Ok(())
     };
     // A history can be exported without its scenario.
-    let scenario = evaluation_run::load_scenario(&run.join(file::SCENARIO));
+    let scenario = loadgen_record::read::load_scenario(&run.join(file::SCENARIO));
     let names = scenario.map(|(scenario, _)| scenario.operation_names()).unwrap_or_default();
     let mut clients = Clients::read(run)?;
     for path in [history, final_reads].iter().filter(|path| path.exists()) {

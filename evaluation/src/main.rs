@@ -29,7 +29,6 @@ use evaluation_report::{
     Made, ci, summary_json,
     terminal::{self, Detail},
 };
-use evaluation_run::escape;
 use indicatif::ProgressBar;
 use loadgen_cli::{
     Failure, LONG_VERSION, Recorded, Reseed, RunArgs, ShellCommand, end_on_signals_with,
@@ -38,6 +37,7 @@ use loadgen_cli::{
     trial::{self, TryArgs},
 };
 use loadgen_console::{self as console, Verbosity};
+use loadgen_record::read::escape;
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 /// Test a distributed system under load and faults, check its responses, and report a verdict.

@@ -10,9 +10,8 @@ use std::{path::Path, sync::LazyLock};
 
 use evaluation_analysis::assessment::assess;
 use evaluation_report::{figure, summary_json, terminal};
-use evaluation_run::RunDirectory;
+use loadgen_record::{read::RunDirectory, file};
 use libfuzzer_sys::fuzz_target;
-use loadgen_record::file;
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]

@@ -2,8 +2,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use evaluation_run::{RunDirectory, escape};
-use loadgen_record::{Event, EventKind, MemberKind, quantity::thousands};
+use loadgen_record::{
+    Event, EventKind, MemberKind,
+    quantity::thousands,
+    read::{RunDirectory, escape},
+};
 use loadgen_scenario::{OutcomeKind, fault::Capability};
 use serde::{Deserialize, Serialize};
 

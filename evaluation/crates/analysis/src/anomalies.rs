@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_check::{Located, anomalies};
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::counted;
+use loadgen_record::{quantity::counted, read::RunDirectory};
 
 use crate::failover::Failover;
 

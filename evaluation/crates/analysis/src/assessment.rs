@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 
 use evaluation_check::CheckReport;
-use evaluation_run::{ErrorCount, RunDirectory};
-use loadgen_record::{limit::Stalls, properties::Property};
+use loadgen_record::{
+    limit::Stalls,
+    properties::Property,
+    read::{ErrorCount, RunDirectory},
+};
 use loadgen_scenario::{OperationId, client::OperationNames};
 
 pub use crate::tally::Tally;

@@ -1,8 +1,9 @@
 //! Where the way in which a run was made may distort its figures or its verdict.
 
-use evaluation_run::RunDirectory;
 use loadgen_judge::{excuses, search::exits_to_control};
-use loadgen_record::{DIRECT, PROXIED, PROXIED_TO_HOSTS, PROXIED_UNFILTERED, limit::was_overloaded};
+use loadgen_record::{
+    DIRECT, PROXIED, PROXIED_TO_HOSTS, PROXIED_UNFILTERED, limit::was_overloaded, read::RunDirectory,
+};
 use loadgen_scenario::{
     Driver, Scenario,
     fault::{Capability, ProcessState},

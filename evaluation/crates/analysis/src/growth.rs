@@ -2,9 +2,9 @@
 
 use std::{cmp::Reverse, collections::BinaryHeap, fmt};
 
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind,
+    read::RunDirectory,
     resources::{Point, amount, growth_per_minute},
     table::Ordered as _,
 };

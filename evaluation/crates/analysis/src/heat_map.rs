@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use evaluation_run::Operation;
+use loadgen_record::read::Operation;
 
 /// The number of rows for a factor of ten.
 pub const ROWS_A_DECADE: u32 = 7;

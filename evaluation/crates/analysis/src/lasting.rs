@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use evaluation_run::RunDirectory;
 use loadgen_judge::steady::{Answers, Baseline, Confidence, Tolerance};
 use loadgen_record::{
     EventKind,
+    read::RunDirectory,
     trials::{State, Unsteady},
 };
 use loadgen_scenario::{OperationId, OutcomeKind};

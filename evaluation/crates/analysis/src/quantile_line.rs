@@ -1,7 +1,9 @@
 //! Quantiles of latency over time. Each covers enough operations: the p99 of twenty is just their maximum.
 
-use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::statistics::{LatencyRecorder, Precision, milliseconds};
+use loadgen_record::{
+    read::{Operation, RunDirectory},
+    statistics::{LatencyRecorder, Precision, milliseconds},
+};
 
 /// The possible lengths of the intervals, s.
 const WIDTHS_S: [f64; 14] =

@@ -1,7 +1,9 @@
 //! Counts what happened in each tenth of a second.
 
-use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::statistics::{milliseconds, nearest_rank};
+use loadgen_record::{
+    read::{Operation, RunDirectory},
+    statistics::{milliseconds, nearest_rank},
+};
 use loadgen_scenario::OutcomeKind;
 
 /// The length of a bucket, s. Longer ones hide outages: a gap of 2 s is invisible in 10 s.

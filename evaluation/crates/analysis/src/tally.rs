@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::Operation;
-use loadgen_record::statistics::{Latencies, LatencyRecorder, Precision};
+use loadgen_record::{
+    read::Operation,
+    statistics::{Latencies, LatencyRecorder, Precision},
+};
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 /// How operations ended, and how long the answered ones took.

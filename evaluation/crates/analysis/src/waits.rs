@@ -2,11 +2,11 @@
 
 use std::cell::LazyCell;
 
-use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     EventKind, MachineMetric, MachineSample,
     limit::{Resource, Stalls, is_overloaded},
     quantity::time,
+    read::{Operation, RunDirectory},
     statistics::milliseconds,
 };
 use loadgen_scenario::{OperationId, OutcomeKind};

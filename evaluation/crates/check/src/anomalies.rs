@@ -1,7 +1,7 @@
 //! The anomalies of the check `consistency`, each reduced to the operation that a reader should look at.
 
 use evaluation_consistency::{Anomaly, Operation, Type};
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 
 use crate::consistency;
 

@@ -1,7 +1,7 @@
 //! The answers of a custom system obey the model of its workload.
 
 use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
-use evaluation_run::{RunDirectory, standard::StandardHistory};
+use loadgen_record::read::{RunDirectory, standard::StandardHistory};
 use loadgen_scenario::workload::{Ending, Model, ModelSpec, Workload};
 
 use crate::{CheckResult, Checker, Evidence, Examined};

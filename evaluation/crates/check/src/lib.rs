@@ -27,8 +27,10 @@ mod wgl;
 
 use std::sync::OnceLock;
 
-use evaluation_run::{History, RunDirectory, parallel};
-use loadgen_record::{Event, Manifest, NodeReadback, NodeSample, Readback};
+use loadgen_record::{
+    Event, Manifest, NodeReadback, NodeSample, Readback,
+    read::{History, RunDirectory, parallel},
+};
 use loadgen_scenario::{HistoryCheck, OperationKind, workload::Workload};
 
 use self::histories::Histories;

@@ -9,8 +9,7 @@
 //! another one is unknown, an answer that is older than an earlier one, a refusal although there were views left, or an image
 //! that is missing in a list.
 
-use evaluation_run::Call;
-use loadgen_record::quantity::thousands;
+use loadgen_record::{quantity::thousands, read::Call};
 
 use crate::{
     Checker, Evidence, Examined,

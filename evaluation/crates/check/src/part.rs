@@ -1,7 +1,7 @@
 //! Who was certainly a member of a group at some time, and who may have been. This compares bounds and searches for no
 //! order.
 
-use evaluation_run::Call;
+use loadgen_record::read::Call;
 
 use crate::spans::{Span, Spans};
 

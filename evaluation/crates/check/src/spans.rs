@@ -1,7 +1,7 @@
 //! The times at which operations may have taken effect, for checks that compare bounds instead of searching for an
 //! order.
 
-use evaluation_run::Exchange;
+use loadgen_record::read::Exchange;
 
 /// An event that happened at some time from `sent_ns` to `done_ns`, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 //! At the end of each story, the owner looks up what the viewer did. Nobody else has anything to do with the image, so what
 //! had to hold is simple.
 
-use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
+use loadgen_record::read::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_types::ImageId;
 
 use crate::{Checker, Evidence, Examined, Violations};

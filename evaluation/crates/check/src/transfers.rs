@@ -6,7 +6,7 @@
 //! certainly
 //! revoked. `linearizable` decides whether all had been used by then.
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Exchange, Observed, Reply,
     hash::{HashMap, HashSet},
 };

@@ -1,6 +1,6 @@
 //! A drawing: shapes in the order of painting, with positions in pixels. `paint` turns it into a picture.
 
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 
 use crate::palette::Ink;
 

@@ -6,8 +6,7 @@ use std::{
 };
 
 use evaluation_report::{Folder, ReportError};
-use evaluation_run::escape::cell;
-use loadgen_record::{RecordError, untrusted};
+use loadgen_record::{RecordError, read::escape::cell, untrusted};
 use ring::digest::{Context, SHA256};
 
 use crate::runs::{
@@ -182,8 +181,8 @@ fn cells(run: &Run) -> Vec<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::RunDirectory;
     use evaluation_synthetic::{self as synthetic, SyntheticRun};
+    use loadgen_record::read::RunDirectory;
 
     use super::*;
 

@@ -18,9 +18,8 @@ use std::{
 use clap::Args;
 use evaluation_analysis::findings::{checks, signature_of, violation};
 use evaluation_experiment::child;
-use evaluation_run::RunDirectory;
 use loadgen_cli::Reseed;
-use loadgen_record::properties::Property;
+use loadgen_record::{properties::Property, read::RunDirectory};
 use loadgen_run::{
     Retention, RunOptions,
     live::DisplayMode,

@@ -7,8 +7,8 @@ use std::{
 
 use evaluation_experiment::child::ChildError;
 use evaluation_report::{ReportError, ci::JunitError};
-use evaluation_run::RunDirectoryError;
 use loadgen_console::PrintError;
+use loadgen_record::read::RunDirectoryError;
 use loadgen_scenario::{ScenarioError, UnknownService};
 
 pub(crate) type Result<T, E = HuntError> = std::result::Result<T, E>;

@@ -7,10 +7,9 @@ use std::{
 };
 
 use evaluation_experiment::search::{Progress, Runs};
-use evaluation_run::escape;
 use humantime::format_duration;
 use loadgen_console as console;
-use loadgen_record::quantity::counted;
+use loadgen_record::{quantity::counted, read::escape};
 use loadgen_run::search::Status;
 use loadgen_scenario::{Fault, Scenario};
 use veil_env::os_error::with_causes;

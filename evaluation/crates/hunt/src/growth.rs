@@ -3,8 +3,7 @@
 use std::{fmt, time::Duration};
 
 use evaluation_analysis::growth;
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::bytes;
+use loadgen_record::{quantity::bytes, read::RunDirectory};
 use loadgen_scenario::{NodeResource, Scenario};
 use serde::{Deserialize, Serialize};
 

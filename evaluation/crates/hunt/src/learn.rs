@@ -8,10 +8,9 @@ use std::{
 
 use clap::Args;
 use evaluation_analysis::verdict::Verdict;
-use evaluation_run::escape;
 use loadgen_cli::RunArgs;
 use loadgen_console as console;
-use loadgen_record::{properties::Status, quantity::counted};
+use loadgen_record::{properties::Status, quantity::counted, read::escape};
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
     Arrival, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, UserSystem, client::Driving,

@@ -7,7 +7,6 @@ use evaluation_analysis::{
     assessment::{Assessment, assess},
     findings::{self, Kind},
 };
-use evaluation_run::{Operation, RunDirectory};
 pub(crate) use loadgen_judge::search::Found as Finding;
 use loadgen_judge::{
     excuses,
@@ -19,6 +18,7 @@ use loadgen_record::{
     evidence::finding::MISSED,
     excused::Excused,
     properties::{Property, Source},
+    read::{Operation, RunDirectory},
     trials::{State, TrialRecord},
 };
 use loadgen_run::search::Learned;

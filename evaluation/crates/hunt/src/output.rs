@@ -13,8 +13,8 @@ use evaluation_report::{
     Folder, Made, ci, make_about, summary_json,
     terminal::{self, Detail},
 };
-use evaluation_run::escape;
 use loadgen_console as console;
+use loadgen_record::read::escape;
 use loadgen_scenario::{HuntSettings, Reproduces, Scenario};
 use serde::Serialize;
 use serde_json::json;

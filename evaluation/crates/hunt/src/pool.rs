@@ -197,7 +197,7 @@ impl Pool {
                         && notices.len() < MAX_NOTICES
                         && notices.insert(line.clone())
                     {
-                        loadgen_console::aside(evaluation_run::escape::lines(&line));
+                        loadgen_console::aside(loadgen_record::read::escape::lines(&line));
                     }
                 }
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),

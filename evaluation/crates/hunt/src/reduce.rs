@@ -6,7 +6,7 @@ use std::{
 };
 
 use evaluation_experiment::search::{Progress, Runs, shrink::shrink};
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 use loadgen_scenario::{After, Fault, Implied, Scenario, Trigger};
 
 use crate::{

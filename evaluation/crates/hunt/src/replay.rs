@@ -11,9 +11,8 @@ use clap::Args;
 
 use evaluation_experiment::search::{LEAST, Runs, parse_limit};
 use evaluation_report::terminal::Detail;
-use evaluation_run::escape;
 use loadgen_judge::search;
-use loadgen_record::quantity::counted;
+use loadgen_record::{quantity::counted, read::escape};
 use loadgen_scenario::{Fault, Reproduces, Scenario};
 use serde::Serialize;
 

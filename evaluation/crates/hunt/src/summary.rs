@@ -7,7 +7,6 @@ use std::{
 };
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
-use evaluation_run::escape;
 use loadgen_judge::{
     excuses,
     search::{Hunt, power_of_control},
@@ -16,6 +15,7 @@ use loadgen_record::{
     excused::Excused,
     properties::{Source, Status},
     quantity::counted,
+    read::escape,
 };
 use loadgen_scenario::Fault;
 use serde::Serialize;

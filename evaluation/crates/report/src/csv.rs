@@ -7,7 +7,7 @@ use evaluation_analysis::{
     waits::Wait,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{ErrorCount, RunDirectory, escape::cell};
+use loadgen_record::read::{ErrorCount, RunDirectory, escape::cell};
 use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, client::OperationNames};
 
 /// The columns of an outage, after its name.

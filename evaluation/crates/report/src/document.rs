@@ -1,6 +1,6 @@
 //! Writes one description of a report as text for a terminal, as Markdown or as a page. All text is shown as text.
 
-use evaluation_run::escape::{self, line};
+use loadgen_record::read::escape::{self, line};
 use maud::{Markup, PreEscaped, html};
 
 use crate::{figure::Figure, markdown::plain, page, table::Table, terminal};

@@ -1,7 +1,10 @@
 //! Where the run took place, in words; the same in every format.
 
-use evaluation_run::{NodeLog, RunDirectory};
-use loadgen_record::{Containers, Manifest, NodeLimits, NodeManifest, quantity::time};
+use loadgen_record::{
+    Containers, Manifest, NodeLimits, NodeManifest,
+    quantity::time,
+    read::{NodeLog, RunDirectory},
+};
 use loadgen_scenario::{System, SystemProperties};
 
 use crate::words;

@@ -6,8 +6,7 @@ use evaluation_analysis::{
     findings::{Finding, Kind, Rule},
     verdict::Verdict,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{Manifest, file};
+use loadgen_record::{Manifest, file, read::RunDirectory};
 
 /// How many episodes a report describes. `anomalies.csv` has all.
 pub(crate) const MAX_EPISODES: usize = 8;

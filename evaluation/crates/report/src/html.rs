@@ -8,11 +8,11 @@ mod logs;
 mod overview;
 
 use evaluation_analysis::{absences::Absences, assessment::Assessment, limit::LimitReport, waits::LONG_MS};
-use evaluation_run::{LogLine, RunDirectory};
 use loadgen_record::{
     EventKind,
     properties::{Execution, Property},
     quantity::thousands,
+    read::{LogLine, RunDirectory},
     statistics::Precision,
 };
 use loadgen_scenario::client::OperationNames;
@@ -317,8 +317,7 @@ fn scenario(run: &RunDirectory) -> Markup {
 
 /// The files that have any content in this run.
 fn files(run: &RunDirectory) -> Markup {
-    use evaluation_run::Unrecorded;
-    use loadgen_record::file;
+    use loadgen_record::{file, read::Unrecorded};
     let has_content = |name| match name {
         file::EVIDENCE if run.lacks(Unrecorded::FaultEvidence) => false,
         crate::file::FAILOVER | file::EVIDENCE => !run.scenario.faults.is_empty(),

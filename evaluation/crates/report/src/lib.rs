@@ -35,9 +35,12 @@ use evaluation_analysis::{
     anomalies::episodes,
     assessment::{Assessment, assess},
 };
-use evaluation_run::{OriginalSummary, RunDirectory, RunDirectoryError};
 pub use folder::{Folder, check_writable, link};
-use loadgen_record::{file as recorded, formats, untrusted};
+use loadgen_record::{
+    file as recorded, formats,
+    read::{OriginalSummary, RunDirectory, RunDirectoryError},
+    untrusted,
+};
 
 use self::figure::{Figure, PaintError};
 
@@ -189,7 +192,7 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     let logs = if moments.is_empty() {
         Vec::new()
     } else {
-        evaluation_run::logs_around(path, &run.manifest, moments)
+        loadgen_record::read::logs_around(path, &run.manifest, moments)
     };
     let repeat = finding::reproduction(run, assessment, path.join(finding::LEAST).is_file());
     let cause = cause::Cause::of(path, run, assessment);

@@ -3,9 +3,8 @@
 use std::path::Path;
 
 use evaluation_analysis::assessment::{Assessment, assess};
-use evaluation_run::RunDirectory;
 use evaluation_synthetic::load_test::LoadTest;
-use loadgen_record::{Manifest, file as recorded, table::Storage};
+use loadgen_record::{Manifest, file as recorded, read::RunDirectory, table::Storage};
 use loadgen_run::limits::Judged;
 
 use crate::{file, write};

@@ -4,8 +4,11 @@ use std::fmt::Write;
 
 use evaluation_analysis::{absences::Absences, assessment::Assessment, verdict::Verdict};
 use evaluation_check::CheckResult;
-use evaluation_run::{RunDirectory, escape::line};
-use loadgen_record::{properties::Property, quantity::thousands};
+use loadgen_record::{
+    properties::Property,
+    quantity::thousands,
+    read::{RunDirectory, escape::line},
+};
 
 use crate::{
     environment::{self, LogCell, NodeColumns},

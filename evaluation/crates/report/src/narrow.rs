@@ -7,10 +7,10 @@ use evaluation_analysis::{
     knee::Knee,
     load::Period,
 };
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     process_name,
     quantity::{counted, rate},
+    read::RunDirectory,
 };
 
 use crate::words;

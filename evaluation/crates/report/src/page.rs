@@ -1,7 +1,7 @@
 //! The common parts of all pages: head, style, headings, tables, figures and marks.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ring::digest::{SHA256, digest};
 

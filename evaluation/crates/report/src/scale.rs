@@ -4,11 +4,11 @@ use std::{path::Path, process::Command, time::Instant};
 
 use evaluation_analysis::assessment::assess;
 use evaluation_check::CheckResult;
-use evaluation_run::RunDirectory;
 use evaluation_synthetic::{
     generated::{self, HistoryPlan},
     load_test::LoadTest,
 };
+use loadgen_record::read::RunDirectory;
 
 use crate::write;
 

@@ -1,7 +1,7 @@
 //! How the scenario starts its nodes, and sets its faults.
 
 use evaluation_analysis::findings::Finding;
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{rules::DataRule, secrets::Secrets};
 use toml::{Table, Value};
 

@@ -1,7 +1,6 @@
 //! How long writes spent in each stage, in words; the same in every format.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::{StageSample, quantity::thousands, statistics::LatencyRecorder};
+use loadgen_record::{StageSample, quantity::thousands, read::RunDirectory, statistics::LatencyRecorder};
 use loadgen_scenario::OperationKind;
 
 use crate::words;

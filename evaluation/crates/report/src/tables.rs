@@ -9,8 +9,10 @@ use evaluation_analysis::{
     load::Period,
     waits::Wait,
 };
-use evaluation_run::{ErrorCount, RunDirectory};
-use loadgen_record::quantity::{rate, thousands};
+use loadgen_record::{
+    quantity::{rate, thousands},
+    read::{ErrorCount, RunDirectory},
+};
 use loadgen_scenario::{Limit, OperationId, client::OperationNames};
 
 use crate::{
@@ -150,5 +152,5 @@ pub(crate) fn limits_on(name: &str, run: &RunDirectory, assessment: &Assessment)
             holds(report).1
         ))
     });
-    evaluation_run::escape::line(&Vec::from_iter(results).join("; "))
+    loadgen_record::read::escape::line(&Vec::from_iter(results).join("; "))
 }

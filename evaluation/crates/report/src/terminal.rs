@@ -10,7 +10,7 @@ use std::{
 };
 
 use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
-use evaluation_run::{RunDirectory, escape::line};
+use loadgen_record::read::{RunDirectory, escape::line};
 
 use crate::{figure, file, finding, traffic, words};
 

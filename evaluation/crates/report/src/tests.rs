@@ -1,9 +1,11 @@
 use std::path::Path;
 
 use evaluation_analysis::verdict::Verdict;
-use evaluation_run::{History, LogLine, LogTail, NodeLog};
 use evaluation_synthetic::{SyntheticRun, fault};
-use loadgen_record::{Containers, HistoryRecord, NodeLimits, Outcome, Readback, Reply};
+use loadgen_record::{
+    Containers, HistoryRecord, NodeLimits, Outcome, Readback, Reply,
+    read::{History, LogLine, LogTail, NodeLog},
+};
 use loadgen_scenario::{Arrival, HistoryCheck};
 use serde_json::Value;
 
@@ -168,7 +170,7 @@ fn summary_json_has_the_keys_that_scripts_read() {
     assert_eq!((&summary["started"], &summary["duration_s"]), (&"2026-11-21T01:55:36Z".into(), &45.0.into()));
     let achieved = summary["rate_per_s"]["achieved"].as_f64().unwrap();
     let is_in_time =
-        |one: &evaluation_run::Operation| one.latency_ns().is_some() && one.done_s() < Some(45.0);
+        |one: &loadgen_record::read::Operation| one.latency_ns().is_some() && one.done_s() < Some(45.0);
     let arrived = SyntheticRun::leader_kill().run().rows().iter().filter(is_in_time).count() as f64;
     assert!((achieved * 45.0 - arrived).abs() < 0.1, "{achieved}");
     assert_eq!(summary["versions"]["run"], env!("CARGO_PKG_VERSION"));

@@ -1,11 +1,11 @@
 //! Flows, and the phases and bytes of HTTP requests, for every format.
 
 use evaluation_analysis::assessment::{Assessment, Tally};
-use evaluation_run::{Operation, RunDirectory, Unrecorded};
 use loadgen_console::table::fitted;
 use loadgen_record::{
     properties::Source,
     quantity::{bytes, counted, thousands, time},
+    read::{Operation, RunDirectory, Unrecorded},
     traffic::{Timing, is_cut_off},
 };
 use loadgen_scenario::OutcomeKind;

@@ -11,12 +11,12 @@ use evaluation_analysis::{
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{OriginalSummary, RunDirectory};
 use loadgen_judge::excuses;
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::{
     properties::{Modality, Property, Source, Status},
     quantity::{percent, rate, thousands},
+    read::{OriginalSummary, RunDirectory},
     statistics::Distribution,
     statuses::StatusCount,
 };

@@ -11,7 +11,7 @@ use veil_directory::Notice;
 use veil_types::ImageId;
 
 use super::{Noise, fault, fault_event, leader, manifest, node_state, scenario, stage};
-use evaluation_run::{History, RunDirectory};
+use loadgen_record::read::{History, RunDirectory};
 
 /// Views of every grant: more than anybody takes.
 const VIEWS: u32 = 100_000;

@@ -20,7 +20,7 @@ use loadgen_scenario::{
 };
 
 pub use self::leader_kill::SyntheticRun;
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 
 /// Writes a synthetic run like a load generator. Returns the count of its history for the manifest.
 pub fn write(folder: &Path, run: &RunDirectory, records: &[HistoryRecord]) -> HistoryCount {

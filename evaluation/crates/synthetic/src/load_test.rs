@@ -9,7 +9,7 @@ use loadgen_record::{
 use loadgen_scenario::Scenario;
 
 use super::{Noise, fault_event, manifest, write_all_else, write_history};
-use evaluation_run::{History, RunDirectory};
+use loadgen_record::read::{History, RunDirectory};
 
 /// Requests are due at a constant rate, and the service delays each by 1 to 11 ms, uniformly.
 #[derive(Debug, Clone, Default)]

@@ -4,7 +4,7 @@ use loadgen_record::{MachineMetric, MachineSample};
 use loadgen_scenario::{Limit, Target};
 
 use super::{SyntheticRun, fault, fault_event, leader, stage};
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 
 /// Twenty seconds at 200/s without a fault, in which service stops at these times.
 pub fn plan(outages: &[(f64, f64)]) -> SyntheticRun {

@@ -8,8 +8,7 @@ use std::{
 
 use evaluation_analysis::assessment::assess;
 use evaluation_report::summary_json;
-use evaluation_run::RunDirectory;
-use loadgen_record::formats;
+use loadgen_record::{formats, read::RunDirectory};
 use loadgen_scenario::ScenarioText;
 use serde_json::{Value, json};
 use tempfile::TempDir;

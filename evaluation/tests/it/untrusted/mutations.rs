@@ -4,8 +4,9 @@ use std::path::Path;
 
 use evaluation_analysis::assessment::assess;
 use evaluation_report::{self as report, figure, summary_json, terminal};
-use evaluation_run::RunDirectory;
-use loadgen_record::{Call, EventKind, HistoryRecord, Outcome, Reply, file, write_events};
+use loadgen_record::{
+    Call, EventKind, HistoryRecord, Outcome, Reply, file, read::RunDirectory, write_events,
+};
 use loadgen_scenario::OperationKind;
 use proptest::{collection::vec, prelude::*, sample::select};
 

@@ -31,6 +31,7 @@ mod outcome;
 pub mod problems;
 pub mod properties;
 pub mod quantity;
+pub mod read;
 mod readback;
 mod redaction;
 mod replace;

@@ -32,7 +32,7 @@ pub fn run_fields(root: &Path) -> String {
         "loadgen/crates/cluster/src",
         "loadgen/crates/record/src",
         "loadgen/crates/record/src/limit",
-        "evaluation/crates/run/src/migrate.rs",
+        "loadgen/crates/record/src/read/migrate.rs",
         "evaluation/crates/analysis/src/limit",
         "evaluation/crates/report/src/summary",
         "evaluation/crates/report/src/traffic.rs",

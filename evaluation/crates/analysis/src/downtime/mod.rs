@@ -13,9 +13,11 @@ pub(crate) mod smoothed;
 mod stretch;
 mod sweep;
 
-use evaluation_run::{Operation, RunDirectory};
 pub(crate) use loadgen_judge::excuses::DECIDING_S;
-use loadgen_record::table::Table;
+use loadgen_record::{
+    read::{Operation, RunDirectory},
+    table::Table,
+};
 use loadgen_scenario::OutcomeKind;
 
 pub use self::stretch::Stretch;

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_run::Operation;
-use loadgen_record::table::Storage;
+use loadgen_record::{read::Operation, table::Storage};
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{Demand, Sweep};

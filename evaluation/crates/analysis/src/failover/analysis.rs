@@ -1,7 +1,6 @@
 //! Computes the figures of a fault.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::limit::Stalls;
+use loadgen_record::{limit::Stalls, read::RunDirectory};
 
 use super::{
     Again, DECIDING_S, Elect, Failover, Recover, Stretch,

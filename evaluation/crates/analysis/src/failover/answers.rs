@@ -1,7 +1,6 @@
 //! The gaps between answers, with or without requests in them.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::table::Rows;
+use loadgen_record::{read::RunDirectory, table::Rows};
 
 use super::Gap;
 

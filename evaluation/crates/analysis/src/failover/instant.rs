@@ -1,8 +1,8 @@
 //! When a fault took effect: between its request and the first evidence of its effect. A driver may confirm it much later.
 
-use evaluation_run::{RunDirectory, Unrecorded};
 use loadgen_record::{
     evidence::COMMAND_MS,
+    read::{RunDirectory, Unrecorded},
     transitions::{NodeCondition, Transition},
 };
 

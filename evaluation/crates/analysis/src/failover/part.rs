@@ -2,8 +2,10 @@
 //! the last
 //! one had settled, do not affect their figures. So a large run need not be indexed as a whole.
 
-use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::table::Rows;
+use loadgen_record::{
+    read::{Operation, RunDirectory},
+    table::Rows,
+};
 use loadgen_scenario::OperationId;
 
 use super::{Failover, occurrence::Occurrence, quiet};

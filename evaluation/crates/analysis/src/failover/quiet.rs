@@ -1,6 +1,6 @@
 //! Periods without a fault, in which noise is measured. Pure.
 
-use evaluation_run::Phases;
+use loadgen_record::read::Phases;
 
 use super::disturbance::Disturbances;
 

@@ -6,8 +6,8 @@ use std::{
     rc::Rc,
 };
 
-use evaluation_run::{Operation, RunDirectory, totals::Totals};
 use loadgen_record::{
+    read::{Operation, RunDirectory, totals::Totals},
     statistics::milliseconds,
     table::{Rows, Sorter, Table},
 };

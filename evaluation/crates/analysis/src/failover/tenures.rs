@@ -1,7 +1,6 @@
 //! Which node led at what time, and how long an election took.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::EventKind;
+use loadgen_record::{EventKind, read::RunDirectory};
 
 use super::{Elect, occurrence::Occurrence};
 

@@ -1,6 +1,6 @@
 //! *unavailable*: the longest outage in some time, and whether it is distinguishable from noise. Pure.
 
-use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::read::{Operation, RunDirectory};
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{noise::Noise, service::Service};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use evaluation_check::{CheckReport, CheckResult, Located, diagnosed};
-use evaluation_run::RunDirectory;
 use loadgen_judge::{HEADLINE_WIDTH, Member, Violation};
 use loadgen_record::{
     Readback, process_name,
     quantity::{counted, thousands},
+    read::RunDirectory,
 };
 use loadgen_scenario::HistoryCheck;
 

@@ -1,6 +1,6 @@
 //! What the findings of limits say beyond their values.
 
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{Limit, Metric};
 
 use crate::{

@@ -5,16 +5,16 @@ mod limits;
 mod silences;
 
 use evaluation_check::CheckReport;
-use evaluation_run::{
-    RunDirectory, Unrecorded,
-    message::{Message, Severity},
-};
 pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant, rules::checks::violation};
 use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, rules};
 use loadgen_record::{
     Manifest,
     problems::{NodeProblem, Symptom},
     properties::Property,
+    read::{
+        RunDirectory, Unrecorded,
+        message::{Message, Severity},
+    },
 };
 
 use crate::{

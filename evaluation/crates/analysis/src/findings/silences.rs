@@ -1,8 +1,7 @@
 //! Finds the times in which almost nothing was answered.
 
-use evaluation_run::RunDirectory;
 use loadgen_judge::Silence;
-use loadgen_record::statistics::LatencyRecorder;
+use loadgen_record::{read::RunDirectory, statistics::LatencyRecorder};
 
 use crate::downtime::{DECIDING_S, smoothed};
 

@@ -1,11 +1,13 @@
-use evaluation_run::Operation;
 use evaluation_synthetic::SyntheticRun;
-use loadgen_record::evidence::finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED};
 use loadgen_record::{
     FIRST_DATABASE,
-    evidence::{Evidence, EvidenceRow},
+    evidence::{
+        Evidence, EvidenceRow,
+        finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED},
+    },
     interruption::{Cause, Interruption},
     problems::{NodeProblem, Symptom},
+    read::Operation,
 };
 use loadgen_scenario::{Implied, OutcomeKind, fault::DropConnections};
 

@@ -1,12 +1,13 @@
 //! The verdicts of whole runs.
 
-use evaluation_run::RunDirectory;
 use evaluation_synthetic::SyntheticRun;
-use loadgen_record::Readback;
+use loadgen_record::{Readback, read::RunDirectory};
 use loadgen_scenario::Implied;
 
-use crate::assessment::assess;
-use crate::verdict::{Judgement, Verdict};
+use crate::{
+    assessment::assess,
+    verdict::{Judgement, Verdict},
+};
 
 fn verdict(change: impl FnOnce(&mut RunDirectory)) -> Judgement {
     let mut run = SyntheticRun::leader_kill().run();

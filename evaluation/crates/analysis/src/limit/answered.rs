@@ -3,12 +3,12 @@
 
 use std::{cell::LazyCell, collections::BTreeMap};
 
-use evaluation_run::{Operation, RunDirectory};
 use loadgen_judge::limits::Condition;
 use loadgen_record::{
     MemberKind,
     limit::{Stalls, without_majority},
     quantity::counted,
+    read::{Operation, RunDirectory},
 };
 use loadgen_scenario::{
     Inventory, OperationId, OutcomeKind,

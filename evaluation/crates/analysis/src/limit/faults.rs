@@ -2,11 +2,11 @@
 
 use std::cmp::Ordering;
 
-use evaluation_run::RunDirectory;
 use loadgen_judge::limits::decide;
 use loadgen_record::{
     limit::{Measured, Range, Stalls},
     quantity::{time, times},
+    read::RunDirectory,
     statistics::Distribution,
 };
 use loadgen_scenario::{Comparison, FailoverFigure, Limit, OutcomeKind};

@@ -1,10 +1,10 @@
 //! Conditions that every run must meet to pass, so that a run without evidence does not pass.
 
-use evaluation_run::{RunDirectory, Unrecorded, totals::Totals};
 use loadgen_judge::limits::Condition;
 use loadgen_record::{
     limit::{LATEST_MS, Stalls},
     quantity::time,
+    read::{RunDirectory, Unrecorded, totals::Totals},
     statistics::milliseconds,
 };
 use loadgen_scenario::Implied;

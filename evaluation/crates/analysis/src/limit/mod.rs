@@ -8,14 +8,16 @@ mod windows;
 
 use std::cell::OnceCell;
 
-use evaluation_run::{Operation, RunDirectory};
 pub use loadgen_judge::limits::MAX_STALLED_SHARE;
 use loadgen_judge::{
     excuses::{self, Circumstances},
     limits::{Exclusions, compare},
 };
 pub use loadgen_record::limit::LimitReport;
-use loadgen_record::limit::{LATEST_MS, Population, Stalls, flows, unstalled_elections};
+use loadgen_record::{
+    limit::{LATEST_MS, Population, Stalls, flows, unstalled_elections},
+    read::{Operation, RunDirectory},
+};
 use loadgen_scenario::{Limit, Metric, OutcomeKind, Window};
 
 pub use self::windows::Windows;

@@ -1,7 +1,10 @@
 //! Selects the operations that a limit covers, and measures how late the load generator was itself.
 
-use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::{statistics::milliseconds, table::Rows};
+use loadgen_record::{
+    read::{Operation, RunDirectory},
+    statistics::milliseconds,
+    table::Rows,
+};
 use loadgen_scenario::{Load, Window};
 
 use crate::{

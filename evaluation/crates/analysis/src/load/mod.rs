@@ -7,7 +7,7 @@ mod pace;
 
 use std::collections::BTreeMap;
 
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use crate::tally::Tally;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::Step;
@@ -78,9 +78,11 @@ fn buckets(run: &RunDirectory, steps: &[Step], has_flows: bool) -> Vec<Counts> {
 mod tests {
     use std::{sync::Arc, time::Duration};
 
-    use evaluation_run::Operation;
     use evaluation_synthetic::{SyntheticRun, stage};
-    use loadgen_record::table::{Storage, Table};
+    use loadgen_record::{
+        read::Operation,
+        table::{Storage, Table},
+    };
     use loadgen_scenario::{OperationKind, Stage};
 
     use super::*;

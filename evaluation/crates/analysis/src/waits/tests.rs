@@ -1,9 +1,8 @@
-use evaluation_run::LogLine;
 use evaluation_synthetic::{
     leader,
     machine::{always, plan, plan_with_fault, stall},
 };
-use loadgen_record::StageSample;
+use loadgen_record::{StageSample, read::LogLine};
 
 use super::*;
 use crate::failover::analyse;
@@ -50,7 +49,7 @@ fn errors_that_name_a_cause_beat_a_snapshot() {
         ]
     });
     let mut run = plan(&[]).run();
-    run.history = evaluation_run::History::join(records).unwrap();
+    run.history = loadgen_record::read::History::join(records).unwrap();
     run.quotes.push(LogLine { at_s: 10.3, node: 2, text: "INFO a snapshot was made".to_owned() });
     let wait = find(&run, &[], &run.stalls()).remove(0);
     assert_eq!(

@@ -3,8 +3,10 @@
 use evaluation_analysis::assessment::assess;
 use evaluation_calibration::{Latency, Script};
 use evaluation_experiment::runs::{Metric, Run};
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::{rate, time};
+use loadgen_record::{
+    quantity::{rate, time},
+    read::RunDirectory,
+};
 use loadgen_scenario::OperationKind;
 use rand::RngExt as _;
 

@@ -1,6 +1,6 @@
 //! Assigns each exchange to the objects that it concerns.
 
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use loadgen_record::read::{Call, Exchange, Observed, Reply};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 

@@ -1,6 +1,6 @@
 //! The existence of users, groups and images: each is created once, and never deleted.
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Exchange,
     escape::line,
     hash::{HashMap, HashSet},

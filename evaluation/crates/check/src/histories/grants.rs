@@ -1,6 +1,6 @@
 //! The history of each grant: the views that a user or a group has of an image.
 
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use loadgen_record::read::{Call, Exchange, Observed, Reply};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 

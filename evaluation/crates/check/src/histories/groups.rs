@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Exchange, Exchanges, Observed, Reply, hash::HashSet};
+use loadgen_record::read::{Call, Exchange, Exchanges, Observed, Reply, hash::HashSet};
 use veil_directory::{MAX_JOIN_REQUESTS, Refusal};
 
 use super::{Histories, existence::Traces, in_order, operation, sorted};

@@ -1,7 +1,9 @@
 //! The final state of the nodes, indexed.
 
-use evaluation_run::hash::{HashMap, HashSet};
-use loadgen_record::{GrantState, GroupState, ImageState, NodeReadback};
+use loadgen_record::{
+    GrantState, GroupState, ImageState, NodeReadback,
+    read::hash::{HashMap, HashSet},
+};
 use veil_types::ImageId;
 
 use super::GrantKey;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Listing, Listings, hash::HashMap};
+use loadgen_record::read::{Listing, Listings, hash::HashMap};
 use veil_types::ImageId;
 
 use super::{Histories, grants::Line};
@@ -213,8 +213,7 @@ impl<'a> Histories<'a> {
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::History;
-    use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
+    use loadgen_record::{Call, HistoryRecord, Outcome, Reply, read::History};
     use proptest::{collection::vec, prelude::*};
 
     use super::*;

@@ -17,7 +17,7 @@ mod shared;
 
 use std::{collections::BTreeMap, sync::OnceLock};
 
-use evaluation_run::{
+use loadgen_record::read::{
     Exchange, Exchanges, Listings, Observed,
     hash::{HashMap, HashSet},
 };

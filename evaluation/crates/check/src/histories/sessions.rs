@@ -1,6 +1,6 @@
 //! The keys and sessions of users.
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Exchange, Observed,
     hash::{HashMap, HashSet},
 };

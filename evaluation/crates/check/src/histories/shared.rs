@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call,
     hash::{HashMap, HashSet},
 };

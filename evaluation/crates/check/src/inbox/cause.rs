@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Exchange, Reply,
     escape::line,
     hash::{HashMap, HashSet},
@@ -55,7 +55,7 @@ impl<'a> Cause<'a> {
     fn by(exchange: Exchange<'a>) -> Vec<Self> {
         match exchange.call {
             Call::Seal { grants, .. } => match exchange.shown {
-                evaluation_run::Observed::Done(Reply::Sealed { image, .. }) => {
+                loadgen_record::read::Observed::Done(Reply::Sealed { image, .. }) => {
                     grants.iter().map(|(viewer, views)| Self::Granted(image, viewer, views)).collect()
                 }
                 _ => Vec::new(),
@@ -117,7 +117,7 @@ impl<'a> Causes<'a> {
         let exchanges = evidence.history.exchanges.iter().filter(|_| any_shown);
         for exchange in exchanges {
             let Some(span) = Span::of(&exchange) else { continue };
-            if let evaluation_run::Observed::Done(Reply::Sealed { image, .. }) = exchange.shown {
+            if let loadgen_record::read::Observed::Done(Reply::Sealed { image, .. }) = exchange.shown {
                 causes.sealed.insert(image);
             }
             for cause in Cause::by(exchange) {

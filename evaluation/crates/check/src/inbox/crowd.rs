@@ -3,7 +3,7 @@
 //! A later notice replaces an earlier one about the same subject. So the number of subjects counts, and not that of
 //! events.
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Observed, Reply,
     hash::{HashMap, HashSet},
 };

@@ -4,7 +4,7 @@
 //! certainly made a
 //! difference, because the number was certainly higher or lower before.
 
-use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
+use loadgen_record::read::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_types::ImageId;
 
 use super::Subject;

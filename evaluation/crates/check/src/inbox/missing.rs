@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Call, escape::line, hash::HashMap};
+use loadgen_record::read::{Call, escape::line, hash::HashMap};
 use veil_directory::Notice;
 
 use super::{

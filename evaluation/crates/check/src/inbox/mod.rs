@@ -19,8 +19,10 @@ mod seen;
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Exchange, Observed, Reply};
-use loadgen_record::quantity::{counted, thousands};
+use loadgen_record::{
+    quantity::{counted, thousands},
+    read::{Call, Exchange, Observed, Reply},
+};
 use veil_directory::Notice;
 use veil_types::ImageId;
 

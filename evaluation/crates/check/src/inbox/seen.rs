@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_run::escape::line;
+use loadgen_record::read::escape::line;
 use veil_directory::Notice;
 
 use super::{InboxHistory, Read, Source};

@@ -1,6 +1,6 @@
 //! Images that users have sealed or were granted in person. Every complete list has them from then on.
 
-use evaluation_run::{
+use loadgen_record::read::{
     Call, Observed, Reply,
     escape::line,
     hash::{HashMap, HashSet},

@@ -13,7 +13,7 @@ mod due;
 mod shared;
 mod values;
 
-use evaluation_run::{escape::line, hash::HashMap};
+use loadgen_record::read::{escape::line, hash::HashMap};
 use veil_types::ImageId;
 
 use self::values::Values;

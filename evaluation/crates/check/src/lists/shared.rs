@@ -2,12 +2,14 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
-use evaluation_run::{
-    Call, Listing,
-    escape::line,
-    hash::{HashMap, HashSet},
+use loadgen_record::{
+    quantity::thousands,
+    read::{
+        Call, Listing,
+        escape::line,
+        hash::{HashMap, HashSet},
+    },
 };
-use loadgen_record::quantity::thousands;
 use veil_types::ImageId;
 
 use crate::{

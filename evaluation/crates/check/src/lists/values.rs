@@ -1,6 +1,6 @@
 //! When a user can have had a given number of views left of an image.
 
-use evaluation_run::hash::HashMap;
+use loadgen_record::read::hash::HashMap;
 
 use crate::{
     models::views::{Call, Reply, Views},

@@ -2,11 +2,13 @@
 //! the run has
 //! started the cluster itself, because it was empty then.
 
-use evaluation_run::{
-    Call, Observed, Reply,
-    hash::{HashMap, HashSet},
+use loadgen_record::{
+    NodeReadback,
+    read::{
+        Call, Observed, Reply,
+        hash::{HashMap, HashSet},
+    },
 };
-use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 
 use super::short;

@@ -5,11 +5,13 @@
 //! its sending and its answer; one of unknown outcome may take effect at any time after its sending, or
 //! never.
 
-use evaluation_run::{
-    Call, Exchange, Observed, Reply,
-    hash::{HashMap, HashSet},
+use loadgen_record::{
+    GrantState, ImageState, NodeReadback,
+    read::{
+        Call, Exchange, Observed, Reply,
+        hash::{HashMap, HashSet},
+    },
 };
-use loadgen_record::{GrantState, ImageState, NodeReadback};
 use veil_types::ImageId;
 
 use crate::{Evidence, Violations, histories::GrantKey, spans::Span};

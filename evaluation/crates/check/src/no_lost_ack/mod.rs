@@ -9,11 +9,14 @@
 mod invented;
 mod left;
 
-use evaluation_run::{
-    Call, Exchange, Observed, Reply,
-    hash::{HashMap, HashSet},
+use loadgen_record::{
+    ImageState, NodeReadback,
+    quantity::thousands,
+    read::{
+        Call, Exchange, Observed, Reply,
+        hash::{HashMap, HashSet},
+    },
 };
-use loadgen_record::{ImageState, NodeReadback, quantity::thousands};
 use veil_types::ImageId;
 
 use self::{invented::Explained, left::Left};

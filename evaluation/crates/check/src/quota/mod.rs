@@ -17,8 +17,10 @@ mod shared;
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Observed, Reply, hash::HashMap};
-use loadgen_record::{ImageState, NodeReadback};
+use loadgen_record::{
+    ImageState, NodeReadback,
+    read::{Call, Observed, Reply, hash::HashMap},
+};
 use veil_types::ImageId;
 
 use crate::{Checker, Evidence, Examined, Violations, histories::GrantKey};

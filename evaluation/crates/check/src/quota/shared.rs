@@ -8,12 +8,14 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{
-    Call,
-    escape::line,
-    hash::{HashMap, HashSet},
+use loadgen_record::{
+    NodeReadback,
+    read::{
+        Call,
+        escape::line,
+        hash::{HashMap, HashSet},
+    },
 };
-use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 
 use super::GrantHistory;

@@ -4,7 +4,7 @@
 //! when it is
 //! wrong, or which other check decides that.
 
-use evaluation_run::{Call, escape::line};
+use loadgen_record::read::{Call, escape::line};
 use veil_directory::{MAX_SESSIONS, REQUEST_WINDOW_MS, Refusal};
 use veil_types::ImageId;
 

@@ -1,6 +1,6 @@
 //! What had certainly happened before a refusal, and what cannot have happened.
 
-use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
+use loadgen_record::read::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 

@@ -9,8 +9,10 @@
 mod against;
 mod known;
 
-use evaluation_run::{Call, Exchange, Observed, escape::line};
-use loadgen_record::quantity::counted;
+use loadgen_record::{
+    quantity::counted,
+    read::{Call, Exchange, Observed, escape::line},
+};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 

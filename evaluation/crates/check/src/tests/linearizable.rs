@@ -154,7 +154,7 @@ fn what_may_have_happened_is_no_violation() {
 
 #[test]
 fn on_a_cluster_that_was_there_before_nobody_is_accused_of_the_past() {
-    let existing = |run: &mut evaluation_run::RunDirectory| run.manifest.driver = "existing".into();
+    let existing = |run: &mut loadgen_record::read::RunDirectory| run.manifest.driver = "existing".into();
     // Somebody else's image, of which the run knows nothing.
     let reports = Script::default().viewed_with(3).view(refused()).reports(0, existing);
     assert_eq!(*result(&reports, HistoryCheck::Linearizable), CheckResult::Pass);
@@ -430,7 +430,7 @@ fn whatever_is_done_for_somebody_whom_nobody_registered() {
         let examples = failure(&reports, HistoryCheck::Linearizable);
         assert!(examples.iter().any(|one| one.starts_with("user eve: no order")), "{call:?}: {examples:?}");
         // On a cluster that was there before, she may have been there, too.
-        let existing = |run: &mut evaluation_run::RunDirectory| run.manifest.driver = "existing".into();
+        let existing = |run: &mut loadgen_record::read::RunDirectory| run.manifest.driver = "existing".into();
         let reports = asked(Outcome::Ok(reply.clone())).reports(0, existing);
         assert_eq!(*result(&reports, HistoryCheck::Linearizable), CheckResult::Pass, "{call:?}");
         // If her registration may have happened, it has.

@@ -1,7 +1,6 @@
 //! Examines one object after the other, and records the findings and the effort.
 
-use evaluation_run::escape::line;
-use loadgen_record::quantity::thousands;
+use loadgen_record::{quantity::thousands, read::escape::line};
 
 use super::{
     decide::decide,

@@ -7,10 +7,10 @@ use evaluation_analysis::{
     limit,
     series::{BUCKET_S, Bucket},
 };
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     MachineMetric,
     quantity::{percent, time},
+    read::RunDirectory,
     statistics::Distribution,
 };
 use loadgen_scenario::{Driver, Limit};

@@ -22,9 +22,9 @@ use std::{
 use anyhow::Context as _;
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
-use evaluation_run::{RunDirectory, escape};
 use loadgen_cli::{Failure, RunArgs, execute};
 use loadgen_console::{self as console, signals::Stops};
+use loadgen_record::read::{RunDirectory, escape};
 use loadgen_run::{Retention, RunOptions, live::DisplayMode, make_folder};
 use loadgen_scenario::Scenario;
 

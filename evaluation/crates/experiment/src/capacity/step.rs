@@ -8,8 +8,7 @@ use evaluation_analysis::{
     series::{BUCKET_S, Bucket},
     verdict::Verdict,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{EventKind, quantity::time, statistics::Distribution};
+use loadgen_record::{EventKind, quantity::time, read::RunDirectory, statistics::Distribution};
 use loadgen_scenario::Metric;
 use serde::Serialize;
 

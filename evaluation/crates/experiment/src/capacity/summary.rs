@@ -4,9 +4,11 @@ use std::{path::Path, time::Duration};
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{ci, terminal};
-use evaluation_run::escape;
 use humantime::format_duration;
-use loadgen_record::quantity::{counted, percent};
+use loadgen_record::{
+    quantity::{counted, percent},
+    read::escape,
+};
 
 use super::{
     plan::{Plan, number},

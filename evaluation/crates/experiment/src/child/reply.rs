@@ -5,9 +5,9 @@ use std::{
     process::ExitCode,
 };
 
-use evaluation_run::escape;
 use loadgen_cli::{Failure, Reseed, execute};
 use loadgen_console as console;
+use loadgen_record::read::escape;
 use loadgen_run::RunOptions;
 use loadgen_scenario::Scenario;
 use rustix::process::{Signal, set_parent_process_death_signal};

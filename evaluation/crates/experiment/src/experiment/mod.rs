@@ -24,7 +24,7 @@ use self::index::Index;
 pub use self::{make::make, report::Made};
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 
 /// The command line of `evaluation resume`.
 #[derive(Debug, Args)]
@@ -186,7 +186,7 @@ fn run_missing(folder: &Path, index: &mut Index, run_settings: &RunSettings) -> 
 
 /// A run that cannot be read is reported with the others, at the end.
 fn has_failed(run: &Path) -> bool {
-    let run = evaluation_run::RunDirectory::open_lean(run);
+    let run = loadgen_record::read::RunDirectory::open_lean(run);
     run.is_ok_and(|run| evaluation_analysis::assessment::assess(&run).judgement.verdict == Verdict::Fail)
 }
 

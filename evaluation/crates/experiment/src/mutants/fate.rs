@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use evaluation_analysis::findings::Rule;
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 use serde::Deserialize;
 use veil_types::mutant::{Mutant, VARIABLE};
 

@@ -20,7 +20,7 @@ use evaluation_report::{
     figure::{self, Trace},
     write_files,
 };
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 
 use self::{difference::Differences, table::Group};
 use crate::runs::Run;

@@ -6,8 +6,11 @@ use std::{
 };
 
 use evaluation_analysis::assessment::assess;
-use evaluation_run::{RunDirectory, RunDirectoryError};
-use loadgen_record::{Manifest, file, untrusted};
+use loadgen_record::{
+    Manifest, file,
+    read::{RunDirectory, RunDirectoryError},
+    untrusted,
+};
 use loadgen_scenario::Scenario;
 
 use super::{

@@ -18,8 +18,7 @@ use evaluation_analysis::{
     limit::{LimitReport, unexcused_if_starved},
     verdict::Verdict,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::statistics::Distribution;
+use loadgen_record::{read::RunDirectory, statistics::Distribution};
 use loadgen_scenario::{Driver, Implied};
 
 use self::facts::Facts;

@@ -6,8 +6,7 @@ use evaluation_analysis::{
     assessment::{Assessment, Tally},
     load::Period,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::NodeSample;
+use loadgen_record::{NodeSample, read::RunDirectory};
 use loadgen_scenario::OutcomeKind;
 
 use super::Metric;

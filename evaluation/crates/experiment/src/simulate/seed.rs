@@ -11,10 +11,12 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use evaluation_analysis::findings::{checks, violation};
-use evaluation_run::{RunDirectory, escape};
 use loadgen_cli::{Reseed, simulate};
 use loadgen_console as console;
-use loadgen_record::interruption::Interruption;
+use loadgen_record::{
+    interruption::Interruption,
+    read::{RunDirectory, escape},
+};
 use loadgen_run::RunOptions;
 use loadgen_scenario::{Driver, Scenario};
 use serde::{Deserialize, Serialize};

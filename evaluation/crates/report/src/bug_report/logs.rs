@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use evaluation_analysis::findings::{Finding, Rule};
-use evaluation_run::{LogLine, RunDirectory, exits::Exit, message::Message};
+use loadgen_record::read::{LogLine, RunDirectory, exits::Exit, message::Message};
 
 /// How many lines are chosen.
 const MAX_LINES: usize = 15;

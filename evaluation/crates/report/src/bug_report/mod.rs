@@ -7,10 +7,10 @@ use evaluation_analysis::{
     assessment::Assessment,
     findings::{Finding, Kind, Rule, Variant},
 };
-use evaluation_run::{LogLine, RunDirectory, escape::short_line};
 use loadgen_record::{
     properties::{Property, Source, Status},
     quantity::{counted, thousands},
+    read::{LogLine, RunDirectory, escape::short_line},
 };
 
 use crate::{

@@ -1,8 +1,7 @@
 //! What the system was expected to do.
 
 use evaluation_analysis::findings::{Finding, Rule, Variant};
-use evaluation_run::RunDirectory;
-use loadgen_record::properties::Source;
+use loadgen_record::{properties::Source, read::RunDirectory};
 use loadgen_scenario::{
     HistoryCheck,
     workload::{Model, Workload},

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_analysis::failover::Failover;
-use evaluation_run::RunDirectory;
 use loadgen_calls::{Access, Phase, control::Action};
 use loadgen_record::{
     EventKind,
     calls::{CallCount, CallRecord},
     quantity::counted,
+    read::RunDirectory,
 };
 use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability, ProcessState};
 

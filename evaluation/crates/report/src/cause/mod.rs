@@ -12,12 +12,14 @@ use evaluation_analysis::{
     failover::Failover,
     findings::{Finding, Kind, Rule},
 };
-use evaluation_run::{
-    RunDirectory,
-    escape::short_line,
-    unusual::{self, Unusual},
+use loadgen_record::{
+    properties::Source,
+    read::{
+        RunDirectory,
+        escape::short_line,
+        unusual::{self, Unusual},
+    },
 };
-use loadgen_record::properties::Source;
 use loadgen_scenario::{Inventory, fault::Capability};
 
 use self::diagram::Diagram;

@@ -4,9 +4,12 @@ use evaluation_analysis::{
     failover::Failover,
     findings::{Finding, Rule},
 };
-use evaluation_run::{RunDirectory, escape::short_line};
 use loadgen_calls::{Access, Phase, control::Action};
-use loadgen_record::{calls::CallRecord, properties::Source};
+use loadgen_record::{
+    calls::CallRecord,
+    properties::Source,
+    read::{RunDirectory, escape::short_line},
+};
 use loadgen_scenario::{
     Fault,
     fault::{BreakCall, CallName, CallPoint, Duplicate, ProcessState},

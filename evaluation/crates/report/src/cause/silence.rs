@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{RunDirectory, message::Severity, unusual::Unusual};
 use loadgen_calls::Access;
-use loadgen_record::calls::CallCount;
+use loadgen_record::{
+    calls::CallCount,
+    read::{RunDirectory, message::Severity, unusual::Unusual},
+};
 use loadgen_scenario::fault::CLIENTS;
 
 /// A silence counts if this many calls or lines were to be expected in it, and it has lasted this long, s.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use evaluation_run::escape;
+use loadgen_record::read::escape;
 
 use super::{Outcome, Suite};
 

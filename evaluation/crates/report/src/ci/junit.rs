@@ -1,7 +1,9 @@
 //! JUnit's XML, as Jenkins, GitLab and most others read it.
 
-use evaluation_run::escape::{line, lines};
-use loadgen_record::text::valid_xml;
+use loadgen_record::{
+    read::escape::{line, lines},
+    text::valid_xml,
+};
 use maud::{PreEscaped, html};
 
 use super::{Case, Outcome, Suite};

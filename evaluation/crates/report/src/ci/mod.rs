@@ -17,9 +17,8 @@ use evaluation_analysis::{
     verdict::Verdict,
 };
 use evaluation_check::CheckResult;
-use evaluation_run::RunDirectory;
 use loadgen_console as console;
-use loadgen_record::properties::Status;
+use loadgen_record::{properties::Status, read::RunDirectory};
 
 /// Several results that belong together.
 #[derive(Debug, Clone, PartialEq)]

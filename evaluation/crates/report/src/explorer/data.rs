@@ -12,8 +12,11 @@ use evaluation_analysis::{
     quantile_line::{Maker, QuantileLine},
     series::BUCKET_S,
 };
-use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::{EventKind, statistics::Precision};
+use loadgen_record::{
+    EventKind,
+    read::{Operation, RunDirectory},
+    statistics::Precision,
+};
 use loadgen_scenario::{OperationId, OutcomeKind};
 use serde::Serialize;
 

@@ -5,7 +5,7 @@
 mod data;
 
 use evaluation_analysis::assessment::Assessment;
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use maud::{Markup, PreEscaped, html};
 
 use self::data::{Data, Lasting};

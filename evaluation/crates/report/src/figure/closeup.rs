@@ -8,9 +8,9 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
     palette::{self, Ink},
 };
-use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     quantity::{duration, rate, time, times},
+    read::{Operation, RunDirectory},
     statistics::{milliseconds, nearest_rank},
 };
 use loadgen_scenario::{FailoverFigure, OutcomeKind};

@@ -5,8 +5,7 @@ use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{quantity::time, statistics::Distribution};
+use loadgen_record::{quantity::time, read::RunDirectory, statistics::Distribution};
 
 use super::{
     Sketch,

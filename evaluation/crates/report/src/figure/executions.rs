@@ -33,7 +33,7 @@ pub(super) fn lanes(drawing: &mut Drawing, all: &[Execution], faults: &[Failover
     let mut top = y + 48.0;
     for name in BTreeSet::from_iter(all.iter().map(|one| &one.name)).into_iter().take(MAX_LANES) {
         plot::shade(drawing, &Plot { x, y: Scale::linear((0.0, 1.0), (top + HEIGHT, top)) }, &[], faults);
-        let label: String = evaluation_run::escape::line(name).chars().take(MAX_NAME).collect();
+        let label: String = loadgen_record::read::escape::line(name).chars().take(MAX_NAME).collect();
         drawing.say(&label, (LEFT + 4.0, top + 13.0), Anchor::Start, palette::QUIET);
         // Failures are drawn last, on top.
         let bars = all.iter().filter(|one| one.name == *name).map(|one| {

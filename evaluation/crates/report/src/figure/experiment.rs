@@ -6,9 +6,9 @@ use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     quantity::{counted, thousands, time, times},
+    read::RunDirectory,
     statistics::Distribution,
 };
 

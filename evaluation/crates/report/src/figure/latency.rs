@@ -10,8 +10,10 @@ use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::{counted, duration};
+use loadgen_record::{
+    quantity::{counted, duration},
+    read::RunDirectory,
+};
 
 use super::{
     columns,

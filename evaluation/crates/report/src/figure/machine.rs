@@ -5,8 +5,7 @@ use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{MachineMetric, quantity::duration};
+use loadgen_record::{MachineMetric, quantity::duration, read::RunDirectory};
 
 use super::{
     plot::{self, Mark, Plot},

@@ -35,7 +35,7 @@ pub use paint::PaintError;
 
 use evaluation_analysis::{assessment::Assessment, findings::Rule};
 use evaluation_drawing::{drawing, paint, palette};
-use evaluation_run::{RunDirectory, parallel};
+use loadgen_record::read::{RunDirectory, parallel};
 
 /// The height of a line of text under a drawing, pixels.
 const CAVEAT_HEIGHT: f64 = 24.0;

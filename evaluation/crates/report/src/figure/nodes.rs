@@ -5,10 +5,10 @@ use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     NodeSample,
     quantity::{bytes, thousands},
+    read::RunDirectory,
 };
 use loadgen_scenario::NodeResource;
 

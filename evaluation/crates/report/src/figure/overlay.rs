@@ -10,8 +10,10 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
     palette::{self, Ink},
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::{duration, thousands};
+use loadgen_record::{
+    quantity::{duration, thousands},
+    read::RunDirectory,
+};
 use loadgen_scenario::OutcomeKind;
 
 use super::{

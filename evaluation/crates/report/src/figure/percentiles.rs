@@ -7,9 +7,9 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing},
     palette::{self, Ink},
 };
-use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     quantity::{duration, thousands, time},
+    read::{Operation, RunDirectory},
     statistics::{Latencies, LatencyRecorder, milliseconds},
 };
 

@@ -6,8 +6,10 @@ use evaluation_drawing::{
     font::text_width,
     palette::{self, Ink},
 };
-use evaluation_run::escape;
-use loadgen_record::quantity::{duration, thousands};
+use loadgen_record::{
+    quantity::{duration, thousands},
+    read::escape,
+};
 
 use super::scale::{Scale, decade_ticks, linear_ticks, logarithmic_ticks};
 

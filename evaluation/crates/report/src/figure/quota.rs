@@ -8,8 +8,7 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
     palette,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{NodeReadback, quantity::thousands};
+use loadgen_record::{NodeReadback, quantity::thousands, read::RunDirectory};
 
 use super::{
     Sketch,

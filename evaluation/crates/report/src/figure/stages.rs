@@ -5,8 +5,7 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing},
     palette,
 };
-use evaluation_run::RunDirectory;
-use loadgen_record::{StageSample, quantity::duration};
+use loadgen_record::{StageSample, quantity::duration, read::RunDirectory};
 
 use super::{
     Sketch,

@@ -15,10 +15,10 @@ use evaluation_drawing::{
     drawing::{Anchor, Drawing, Shape, Text},
     palette::{self, ANOMALY, Ink},
 };
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind, MemberKind,
     quantity::{duration, thousands},
+    read::RunDirectory,
 };
 use loadgen_scenario::OutcomeKind;
 

@@ -2,8 +2,7 @@
 
 use evaluation_analysis::assessment::Assessment;
 use evaluation_check::CheckResult;
-use evaluation_run::RunDirectory;
-use loadgen_record::quantity::thousands;
+use loadgen_record::{quantity::thousands, read::RunDirectory};
 use loadgen_scenario::HistoryCheck;
 use maud::{Markup, PreEscaped, html};
 

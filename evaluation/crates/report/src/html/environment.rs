@@ -1,6 +1,6 @@
 //! What ran where, and what it logged.
 
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use maud::{Markup, html};
 
 use crate::{

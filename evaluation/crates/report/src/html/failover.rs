@@ -4,8 +4,10 @@ use evaluation_analysis::{
     assessment::Assessment,
     failover::{Failover, KindFigures},
 };
-use evaluation_run::{LogLine, RunDirectory, is_around};
-use loadgen_record::quantity::thousands;
+use loadgen_record::{
+    quantity::thousands,
+    read::{LogLine, RunDirectory, is_around},
+};
 use loadgen_scenario::client::OperationNames;
 use maud::{Markup, html};
 

@@ -1,7 +1,7 @@
 //! The top of a failed run's report: what went wrong, where and when, and how to repeat it.
 
 use evaluation_analysis::{anomalies::episodes, assessment::Assessment, findings::Rule};
-use evaluation_run::{LogLine, RunDirectory, is_around};
+use loadgen_record::read::{LogLine, RunDirectory, is_around};
 use maud::{Markup, html};
 
 use super::{checks::counter_example, logs};

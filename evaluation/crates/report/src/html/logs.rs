@@ -1,7 +1,9 @@
 //! Quotes the logs of all nodes on the run's clock.
 
-use evaluation_run::{LogLine, RunDirectory};
-use loadgen_record::quantity::thousands;
+use loadgen_record::{
+    quantity::thousands,
+    read::{LogLine, RunDirectory},
+};
 use maud::{Markup, html};
 
 /// How many lines a quotation has at most.

@@ -1,7 +1,7 @@
 //! Why users waited or got no answer, in `summary.json`.
 
 use evaluation_analysis::{assessment::Assessment, waits};
-use evaluation_run::RunDirectory;
+use loadgen_record::read::RunDirectory;
 use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 
@@ -61,7 +61,7 @@ impl Wait {
     }
 }
 
-/// Operations that ended with the same error. [`evaluation_run::ErrorCount`] describes the fields.
+/// Operations that ended with the same error. [`loadgen_record::read::ErrorCount`] describes the fields.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "they bear the names of its fields")]
@@ -76,7 +76,7 @@ pub struct ErrorCount {
 }
 
 impl ErrorCount {
-    pub(super) fn of(error: &evaluation_run::ErrorCount, names: OperationNames) -> Self {
+    pub(super) fn of(error: &loadgen_record::read::ErrorCount, names: OperationNames) -> Self {
         Self {
             operation: names.of(error.operation),
             outcome: error.outcome.name(),

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_analysis::failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable};
-use evaluation_run::RunDirectory;
-use loadgen_record::{evidence::EvidenceRow, statistics::Distribution};
+use loadgen_record::{evidence::EvidenceRow, read::RunDirectory, statistics::Distribution};
 use loadgen_scenario::client::OperationNames;
 use serde::Serialize;
 

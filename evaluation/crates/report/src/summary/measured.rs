@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use evaluation_analysis::{assessment::Assessment, load};
-use evaluation_run::RunDirectory;
-use loadgen_record::process_name;
+use loadgen_record::{process_name, read::RunDirectory};
 use serde::Serialize;
 
 use super::{Counts, Quantiles, rounded};

@@ -25,8 +25,10 @@ use evaluation_analysis::{
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{RunDirectory, Unrecorded, escape};
-use loadgen_record::statistics::Latencies;
+use loadgen_record::{
+    read::{RunDirectory, Unrecorded, escape},
+    statistics::Latencies,
+};
 
 use crate::words;
 

@@ -6,11 +6,11 @@ use evaluation_analysis::{
     verdict::Verdict,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::RunDirectory;
 use loadgen_record::{
     process_name,
     properties::{Property, Status},
     quantity::{counted, percent, thousands, time},
+    read::RunDirectory,
     statistics::Distribution,
 };
 use loadgen_scenario::{HistoryCheck, client::OperationNames};

@@ -17,7 +17,7 @@ use veil_directory::Directory;
 use veil_types::ImageId;
 
 use super::Noise;
-use evaluation_run::{History, RunDirectory};
+use loadgen_record::read::{History, RunDirectory};
 
 /// From one operation to the next.
 const STEP_NS: i64 = 100_000;

@@ -2,9 +2,11 @@ mod healing;
 mod one_fault;
 mod several_faults;
 
-use evaluation_run::{History, RunDirectory};
 use evaluation_synthetic::{SyntheticRun, fault, fault_event, leader, manifest, scenario, stage};
-use loadgen_record::{Call, Event, EventKind, HistoryRecord, Outcome, Reply};
+use loadgen_record::{
+    Call, Event, EventKind, HistoryRecord, Outcome, Reply,
+    read::{History, RunDirectory},
+};
 use loadgen_scenario::Target;
 
 use super::*;

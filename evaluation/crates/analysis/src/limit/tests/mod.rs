@@ -5,11 +5,11 @@ mod late_generator;
 mod stalls;
 mod starved;
 
-use evaluation_run::History;
 use evaluation_synthetic::{SyntheticRun, fault, stage};
 use loadgen_record::{
     limit::{Measured, Range},
     quantity::time,
+    read::History,
 };
 use loadgen_scenario::{Comparison, FailoverFigure, Implied, Limit, OperationKind, OutcomeKind, Target};
 

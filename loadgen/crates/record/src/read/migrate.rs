@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use loadgen_record::{
+use crate::{
     Manifest,
     exits::{Exited, Status},
     interruption::{Cause, Interruption},
@@ -18,7 +18,7 @@ use loadgen_scenario::{
 };
 use serde::Serialize;
 
-use crate::{LogLine, RunDirectory, exits};
+use crate::read::{LogLine, RunDirectory, exits};
 
 /// Something that runs record today, and that a stored run lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

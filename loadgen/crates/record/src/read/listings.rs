@@ -2,7 +2,7 @@
 
 use veil_types::ImageId;
 
-use crate::{sample::Sample, words::Numbering};
+use crate::read::{sample::Sample, words::Numbering};
 
 /// Maximum number of lines that are kept: 8 bytes each, 128 MiB in total. If there are more, whole listings are left
 /// out.
@@ -114,11 +114,11 @@ impl Packer {
         self.packed.users.get(user as usize).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn add(&mut self, asked: Asked, listing: &loadgen_record::Listing) {
+    pub(crate) fn add(&mut self, asked: Asked, listing: &crate::Listing) {
         self.add_within(asked, listing, MAX_LINES);
     }
 
-    fn add_within(&mut self, asked: Asked, listing: &loadgen_record::Listing, most: usize) {
+    fn add_within(&mut self, asked: Asked, listing: &crate::Listing, most: usize) {
         let Asked { op, user, stale, sent_ns, done_ns } = asked;
         if !self.packed.sample.keeps(op) {
             return;
@@ -154,9 +154,9 @@ impl Packer {
 mod tests {
     use super::*;
 
-    fn listing(images: std::ops::Range<u128>) -> loadgen_record::Listing {
+    fn listing(images: std::ops::Range<u128>) -> crate::Listing {
         let line = |image: u128| (ImageId(image), (!image.is_multiple_of(2)).then_some(image as u32));
-        loadgen_record::Listing { lines: images.map(line).collect(), whole: true, age_ns: Some(0) }
+        crate::Listing { lines: images.map(line).collect(), whole: true, age_ns: Some(0) }
     }
 
     #[test]

@@ -8,9 +8,9 @@ use std::{
     time::SystemTime,
 };
 
-use loadgen_record::{Event, EventKind, Manifest, untrusted};
+use crate::{Event, EventKind, Manifest, untrusted};
 
-use crate::{escape, log::is_plain};
+use crate::read::{escape, log::is_plain};
 
 /// Lines are kept from this long before a fault or its healing until this long after it, s.
 const BEFORE_S: f64 = 0.5;

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use loadgen_record::{
+use crate::{
     EventKind, MAX_NODES,
     exits::{self, Exited, Status},
     interruption::Cause,
@@ -13,7 +13,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{fault::FaultKind, secrets::Secrets};
 
-use crate::{
+use crate::read::{
     LogLine, RunDirectory,
     log::is_plain,
     message::{Message, Severity},
@@ -160,7 +160,7 @@ mod tests {
         ] {
             let lines =
                 Vec::from_iter(log.iter().map(|&(at_s, text)| LogLine { at_s, node: 1, text: text.into() }));
-            let exits = crate::migrate::exits_in(&lines);
+            let exits = crate::read::migrate::exits_in(&lines);
             assert_eq!(explain(&lines, &exits, false).map(|exit| exit.cause.gist).as_deref(), cause);
         }
     }

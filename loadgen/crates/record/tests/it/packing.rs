@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
 use veil_directory::Refusal;
 
-use evaluation_run::History;
 use evaluation_synthetic::{
     Noise,
     generated::{self, HistoryPlan},
 };
+use loadgen_record::read::History;
 
 /// An exchange: when it was sent, its number, when it ended, and what was asked and answered, in words.
 type Described = (i64, u64, Option<i64>, String, String);
@@ -24,9 +24,9 @@ fn asked(call: &Call) -> String {
     }
 }
 
-fn asked_as_shown(call: evaluation_run::Call<'_>) -> String {
+fn asked_as_shown(call: loadgen_record::read::Call<'_>) -> String {
     match call {
-        evaluation_run::Call::Seal { owner, grants, digest } => {
+        loadgen_record::read::Call::Seal { owner, grants, digest } => {
             let grants: Vec<_> = grants.iter().collect();
             format!("Seal {{ owner: {owner:?}, grants: {grants:?}, digest: {digest:?} }}")
         }

@@ -3,9 +3,9 @@
 use loadgen_scenario::OperationKind;
 use veil_types::ImageId;
 
-use crate::words::{Glossary, Name, Part, Words};
+use crate::read::words::{Glossary, Name, Part, Words};
 
-/// Makes [`PackedCall`] and [`Call`], with the variants of [`loadgen_record::Call`].
+/// Makes [`PackedCall`] and [`Call`], with the variants of [`crate::Call`].
 macro_rules! packed {
     ($(
         $(#[$about:meta])*
@@ -17,7 +17,7 @@ macro_rules! packed {
             $($call { $user: Name, $($part: <$type as Part>::Packed),* },)*
         }
 
-        /// A request: the same as a [`loadgen_record::Call`], without copies.
+        /// A request: the same as a [`crate::Call`], without copies.
         #[derive(Debug, Clone, Copy)]
         #[allow(dead_code, reason = "checks do not look at every part of every call")]
         #[allow(missing_docs, reason = "the recorded type has them")]
@@ -26,9 +26,9 @@ macro_rules! packed {
         }
 
         impl PackedCall {
-            fn of(call: loadgen_record::Call, glossary: &mut Glossary) -> Self {
+            fn of(call: crate::Call, glossary: &mut Glossary) -> Self {
                 match call {
-                    $(loadgen_record::Call::$call { $user, $($part),* } => {
+                    $(crate::Call::$call { $user, $($part),* } => {
                         Self::$call { $user: $user.pack(glossary), $($part: $part.pack(glossary)),* }
                     })*
                 }
@@ -54,14 +54,14 @@ macro_rules! packed {
         }
     };
 }
-loadgen_record::calls!(packed);
+crate::calls!(packed);
 
 impl PackedCall {
     /// Packs a call. A revocation becomes a grant of no views, because checks need not distinguish them.
-    pub(crate) fn pack(call: loadgen_record::Call, glossary: &mut Glossary) -> Self {
+    pub(crate) fn pack(call: crate::Call, glossary: &mut Glossary) -> Self {
         let call = match call {
-            loadgen_record::Call::Revoke { owner, image, viewer } => {
-                loadgen_record::Call::Grant { owner, image, viewer, views: 0 }
+            crate::Call::Revoke { owner, image, viewer } => {
+                crate::Call::Grant { owner, image, viewer, views: 0 }
             }
             call => call,
         };

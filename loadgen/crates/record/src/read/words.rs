@@ -4,7 +4,7 @@ use std::hash::Hash;
 
 use veil_types::ImageId;
 
-use crate::hash::HashMap;
+use crate::read::hash::HashMap;
 
 /// Numbers values in the order in which they first occur.
 #[derive(Debug)]

@@ -1,10 +1,10 @@
 //! Answers in packed form. Most of them are short; the others are stored separately.
 
-use loadgen_record::Outcome;
+use crate::Outcome;
 use veil_directory::{Notice, Refusal};
 use veil_types::ImageId;
 
-use crate::words::{Glossary, ImageNumber, Part, Words};
+use crate::read::words::{Glossary, ImageNumber, Part, Words};
 
 /// What an exchange shows about the directory.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -23,7 +23,7 @@ pub enum Observed<'a> {
     Nothing,
 }
 
-/// The answer. [`loadgen_record::Reply`] describes the variants.
+/// The answer. [`crate::Reply`] describes the variants.
 #[derive(Debug, Clone, Copy, PartialEq)]
 #[expect(missing_docs, reason = "the recorded type has them")]
 pub enum Reply<'a> {
@@ -102,7 +102,7 @@ pub(crate) enum LongAnswer {
 impl PackedAnswer {
     /// Packs an answer. Long answers are added to `others`.
     pub(crate) fn pack(outcome: Outcome, glossary: &mut Glossary, others: &mut Vec<LongAnswer>) -> Self {
-        use loadgen_record::Reply;
+        use crate::Reply;
         let long = match outcome {
             Outcome::Unknown(_) => return Self::Unknown,
             Outcome::Failed(_) => return Self::Nothing,

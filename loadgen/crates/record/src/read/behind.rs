@@ -1,6 +1,6 @@
 //! How far each node is behind.
 
-use loadgen_record::NodeSample;
+use crate::NodeSample;
 
 /// For each sample, how many log entries its node lacked compared with the furthest node up to then. Nodes are asked
 /// one after the

@@ -1,14 +1,14 @@
 //! The operations of a run for the analysis, which reads them in order of their due times: from memory or, for a long
 //! run, from a temporary file.
 
-use loadgen_record::{
+use crate::{
     HistoryRecord, Operation,
     statistics::Precision,
     table::{Rows, Sorter, Storage, Table},
 };
 use loadgen_scenario::OutcomeKind;
 
-use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap, history::Spilled};
+use crate::read::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap, history::Spilled};
 
 /// Joins the records of a long run. It keeps neither requests nor answers, and forgets the numbers of operations that have
 /// ended.

@@ -1,9 +1,8 @@
 //! Makes untrusted text safe for reports. `maud` escapes HTML, `plotters` SVG, and `report::markdown` Markdown. This
 //! module has what they have in common.
 
-pub use loadgen_record::text::line;
-pub use loadgen_record::text::short_line;
-use loadgen_record::text::{LEFT_OUT, is_formula};
+use crate::text::{LEFT_OUT, is_formula};
+pub use crate::text::{line, short_line};
 use veil_types::is_unprintable;
 
 /// On as many lines as it has, in which everything is shown.

@@ -41,7 +41,7 @@ use std::{
     sync::Arc,
 };
 
-use loadgen_record::{
+use crate::{
     Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
     calls::RecordedCalls,
     evidence::Evidence,
@@ -68,15 +68,14 @@ pub use call::Call;
 pub use errors::{ErrorCount, ErrorSeries};
 pub use exchange::{Exchange, Exchanges};
 
+pub use crate::Operation;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
-pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use migrate::Unrecorded;
 pub use original::OriginalSummary;
 pub use phases::Phases;
-pub use quotes::logs_around;
-pub use quotes::{LogLine, is_around};
+pub use quotes::{LogLine, is_around, logs_around};
 pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.
@@ -237,7 +236,7 @@ impl RunDirectory {
         let mut required = [file::SCENARIO, file::MANIFEST, file::HISTORY, file::EVENTS].into_iter();
         if let Some(file) = required.find(|name| !has(name)) {
             let path = path.to_owned();
-            if loadgen_record::is_running(&path) {
+            if crate::is_running(&path) {
                 return Err(RunDirectoryError::StillRunning { path });
             }
             if file != file::MANIFEST {
@@ -263,13 +262,10 @@ impl RunDirectory {
     fn read_records(path: &Path, scenario: Scenario, keep: &Keep) -> Result<Self, RunDirectoryError> {
         let is_finished = is_there(&path.join(file::MANIFEST));
         let manifest = read_manifest(path)?;
-        let events = if_present(&path.join(file::EVENTS), loadgen_record::read_events)?.unwrap_or_default();
-        let machine =
-            if_present(&path.join(file::MACHINE), loadgen_record::read_machine_samples)?.unwrap_or_default();
-        let nodes =
-            if_present(&path.join(file::NODES), loadgen_record::read_node_samples)?.unwrap_or_default();
-        let stages =
-            if_present(&path.join(file::STAGES), loadgen_record::read_stage_samples)?.unwrap_or_default();
+        let events = if_present(&path.join(file::EVENTS), crate::read_events)?.unwrap_or_default();
+        let machine = if_present(&path.join(file::MACHINE), crate::read_machine_samples)?.unwrap_or_default();
+        let nodes = if_present(&path.join(file::NODES), crate::read_node_samples)?.unwrap_or_default();
+        let stages = if_present(&path.join(file::STAGES), crate::read_stage_samples)?.unwrap_or_default();
         let readback = if_present(&path.join(file::READBACK), Readback::read)?;
 
         let names = scenario.operation_names();
@@ -482,7 +478,7 @@ impl RunDirectory {
 }
 
 fn kept(run: &Path) -> Vec<String> {
-    let data = (1..=loadgen_record::MAX_NODES).map(|node| format!("nodes/n{node}/data"));
+    let data = (1..=crate::MAX_NODES).map(|node| format!("nodes/n{node}/data"));
     data.chain([file::SOURCES.to_owned()]).filter(|path| run.join(path).is_dir()).collect()
 }
 

@@ -5,9 +5,8 @@
 mod migration;
 mod packing;
 
-use evaluation_run::*;
 use evaluation_synthetic::{self as synthetic, SyntheticRun};
-use loadgen_record::{StageSample, file};
+use loadgen_record::{StageSample, file, read::*};
 
 /// Writes a made-up run as a load generator would.
 fn written() -> (tempfile::TempDir, RunDirectory) {

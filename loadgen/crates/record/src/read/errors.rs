@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use loadgen_record::{Operation, Outcome, interval};
+use crate::{Operation, Outcome, interval};
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 /// The maximum number of different errors. Further ones are counted together, by operation, outcome and HTTP

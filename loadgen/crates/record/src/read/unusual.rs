@@ -7,9 +7,9 @@ use std::{
     path::Path,
 };
 
-use loadgen_record::{EventKind, MAX_NODES};
+use crate::{EventKind, MAX_NODES};
 
-use crate::{
+use crate::read::{
     LogLine, RunDirectory,
     log::is_plain,
     message::{Message, Severity},

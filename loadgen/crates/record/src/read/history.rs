@@ -3,14 +3,14 @@
 
 use std::sync::{Arc, OnceLock};
 
-use loadgen_record::{
+use crate::{
     Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply,
     limit::Stalls,
     table::{Storage, Table},
 };
 use loadgen_scenario::{OperationKind, OutcomeKind, client::OperationNames};
 
-use crate::{
+use crate::read::{
     errors::{ErrorCount, ErrorSeries, Errors},
     exchange::{self, Exchanges},
     hash::HashMap,
@@ -266,7 +266,7 @@ impl Spilled {
 
 #[cfg(test)]
 mod tests {
-    use loadgen_record::Reply;
+    use crate::Reply;
 
     use super::*;
 

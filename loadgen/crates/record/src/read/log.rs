@@ -6,7 +6,7 @@ use std::{
     path::{Component, Path},
 };
 
-use loadgen_record::{Manifest, untrusted};
+use crate::{Manifest, untrusted};
 
 /// How much of the end is read, bytes.
 const TAIL_BYTES: u64 = 16 << 10;

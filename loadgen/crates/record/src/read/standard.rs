@@ -6,10 +6,8 @@ use std::{
     sync::OnceLock,
 };
 
+use crate::{Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients};
 use evaluation_consistency::{Anomaly, Event, History, Type};
-use loadgen_record::{
-    Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients,
-};
 use loadgen_scenario::{OperationKind, client::OperationNames};
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use loadgen_record::{Manifest, formats, untrusted};
+use crate::{Manifest, formats, untrusted};
 use serde::Deserialize;
 
 /// The maximum length of a version, bytes.

@@ -7,13 +7,13 @@ use std::{
     thread,
 };
 
-use loadgen_record::{
+use crate::{
     Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, clients::Clients, file,
     table::Storage,
 };
 use loadgen_scenario::client::OperationNames;
 
-use crate::{
+use crate::read::{
     RunDirectoryError,
     history::{History, HistoryError, Join},
     long::SpillingJoin,
@@ -165,7 +165,7 @@ fn join(
 
 #[cfg(test)]
 mod tests {
-    use loadgen_record::{Call, HistoryWriter, Outcome, Reply};
+    use crate::{Call, HistoryWriter, Outcome, Reply};
     use loadgen_scenario::OperationKind;
 
     use super::*;

@@ -1,10 +1,10 @@
 //! Figures of the whole load that several analyses need. With them, these can skip a pass over all operations, or end
 //! it early.
 
-use loadgen_record::{Operation, table::Rows};
+use crate::{Operation, table::Rows};
 use loadgen_scenario::OperationId;
 
-use crate::RunDirectory;
+use crate::read::RunDirectory;
 
 /// What one pass over some operations shows.
 #[derive(Debug, Clone, Default, PartialEq)]

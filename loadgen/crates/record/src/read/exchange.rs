@@ -1,8 +1,8 @@
 //! Requests with their answers, in packed form. There are many, and most of them are short.
 
-use loadgen_record::Outcome;
+use crate::Outcome;
 
-use crate::{
+use crate::read::{
     answer::{LongAnswer, Observed, PackedAnswer},
     call::{Call, PackedCall},
     sample::Sample,
@@ -64,7 +64,7 @@ pub struct Exchanges {
     /// The operations whose answers still have their members and notices.
     pub named: Sample,
     /// The operations of a standard workload, which are not among the rows.
-    pub standard: Box<crate::standard::StandardHistory>,
+    pub standard: Box<crate::read::standard::StandardHistory>,
 }
 
 impl Exchanges {
@@ -100,7 +100,7 @@ pub(crate) struct Packer {
 
 impl Packer {
     /// Adds a request. Returns its index, for the answer.
-    pub(crate) fn ask(&mut self, op: u64, sent_ns: i64, call: loadgen_record::Call) -> usize {
+    pub(crate) fn ask(&mut self, op: u64, sent_ns: i64, call: crate::Call) -> usize {
         let call = PackedCall::pack(call, &mut self.glossary);
         self.packed.rows.push(Row { op, sent_ns, done_ns: NEVER_NS, call, answer: PackedAnswer::Unknown });
         self.packed.rows.len() - 1
@@ -150,10 +150,10 @@ mod tests {
     use veil_types::ImageId;
 
     use super::*;
-    use crate::Reply;
+    use crate::read::Reply;
 
     /// Packs calls with their answers, each sent a nanosecond after the one before.
-    fn packed(calls: Vec<(loadgen_record::Call, Option<Outcome>)>) -> Exchanges {
+    fn packed(calls: Vec<(crate::Call, Option<Outcome>)>) -> Exchanges {
         let mut packer = Packer::default();
         for (op, (call, outcome)) in (0..).zip(calls) {
             let place = packer.ask(op, op as i64, call);
@@ -168,15 +168,15 @@ mod tests {
     fn what_was_asked_and_answered_comes_back() {
         let (anna, ben, image) = ("anna".to_owned(), "ben".to_owned(), ImageId(7));
         let grants = vec![(ben.clone(), 3), ("carl".to_owned(), 0)];
-        let seal = loadgen_record::Call::Seal { owner: anna.clone(), grants, digest: [9; 32] };
-        let view = || loadgen_record::Call::View { viewer: ben.clone(), image };
-        let revoke = loadgen_record::Call::Revoke { owner: anna, image, viewer: ben.clone() };
+        let seal = crate::Call::Seal { owner: anna.clone(), grants, digest: [9; 32] };
+        let view = || crate::Call::View { viewer: ben.clone(), image };
+        let revoke = crate::Call::Revoke { owner: anna, image, viewer: ben.clone() };
         let used_up = Refusal::QuotaUsedUp { image, viewer: "ben".parse().unwrap() };
         let exchanges = packed(vec![
-            (seal, Some(Outcome::Ok(loadgen_record::Reply::Sealed { image, intact: Some(true) }))),
+            (seal, Some(Outcome::Ok(crate::Reply::Sealed { image, intact: Some(true) }))),
             (view(), Some(Outcome::Refused(used_up.clone()))),
             (view(), None),
-            (revoke, Some(Outcome::Ok(loadgen_record::Reply::Granted { views_left: 0 }))),
+            (revoke, Some(Outcome::Ok(crate::Reply::Granted { views_left: 0 }))),
         ]);
         let calls: Vec<Exchange<'_>> = exchanges.iter().collect();
         let Call::Seal { owner: "anna", grants, digest: [9, ..] } = calls[0].call else {
@@ -192,10 +192,9 @@ mod tests {
 
     #[test]
     fn where_replies_name_too_much_some_name_nothing() {
-        let list = || loadgen_record::Call::ListMembers { user: "anna".into(), group: "chess".into() };
+        let list = || crate::Call::ListMembers { user: "anna".into(), group: "chess".into() };
         let members = vec![String::new(); MAX_NAMED / 8];
-        let named =
-            || Some(Outcome::Ok(loadgen_record::Reply::Members { members: members.clone(), whole: true }));
+        let named = || Some(Outcome::Ok(crate::Reply::Members { members: members.clone(), whole: true }));
         let exchanges = packed((0..20).map(|_| (list(), named())).collect());
         let left = exchanges.iter().filter(|one| {
             matches!(one.shown, Observed::Done(Reply::Members { members: [_, ..], whole: true }))

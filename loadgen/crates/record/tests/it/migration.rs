@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use evaluation_run::{OriginalSummary, Unrecorded::*};
 use loadgen_record::{
     Manifest,
     interruption::Cause,
+    read::{OriginalSummary, Unrecorded::*},
     trials::{State, TrialRecord},
 };
 
