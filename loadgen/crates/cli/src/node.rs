@@ -84,7 +84,7 @@ fn serve(args: &NodeArgs) -> anyhow::Result<()> {
 
 fn watch(args: &WatchArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let watched = runtime.block_on(loadgen_docker::watch(&args.run, tokio::io::stdin()));
+    let watched = runtime.block_on(loadgen_drivers::docker::watch(&args.run, tokio::io::stdin()));
     // The thread that reads standard input cannot be cancelled.
     runtime.shutdown_background();
     Ok(watched?)

@@ -46,7 +46,7 @@ pub(super) fn main(config: &Path) -> ExitCode {
         Some("@links") => return network::agent::main(),
         Some("@network") => return network::keeper_main(),
         Some("@firewall") => return network::firewall::main(),
-        Some("@measure") => return loadgen_docker::measure_main(),
+        Some("@measure") => return loadgen_drivers::docker::measure_main(),
         _ => {}
     }
     let launch = read(config);

@@ -2,6 +2,7 @@
 
 pub mod clock;
 pub mod disks;
+pub mod docker;
 pub mod fabric;
 pub mod gates;
 pub mod isolated;

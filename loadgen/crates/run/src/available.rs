@@ -50,7 +50,7 @@ pub async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
         checked.push(capability);
         let obstacle = match capability {
             Capability::Calls if cluster.driver == Driver::Docker => {
-                loadgen_docker::can_filter(program).await.err().map(|error| error.to_string())
+                loadgen_drivers::docker::can_filter(program).await.err().map(|error| error.to_string())
             }
             Capability::Network | Capability::Calls => network_obstacle(cluster, program).await,
             _ => machine_obstacle(capability, cluster),
@@ -150,7 +150,9 @@ fn machine_obstacle(capability: Capability, cluster: &Cluster) -> Option<String>
 async fn network_obstacle(cluster: &Cluster, program: &Path) -> Option<String> {
     let node = cluster.node()?;
     match node.source {
-        Source::Compose(_) => loadgen_docker::can_filter(program).await.err().map(|error| error.to_string()),
+        Source::Compose(_) => {
+            loadgen_drivers::docker::can_filter(program).await.err().map(|error| error.to_string())
+        }
         Source::Commands if node.is_isolated() => {
             isolated::check(program).await.err().map(|_| "this machine cannot isolate nodes".to_owned())
         }

@@ -7,8 +7,10 @@ use loadgen_cluster::{
     access::NodeAccess,
     spec::{Blueprint, DriverOptions},
 };
-use loadgen_docker::{ContainerCluster, Origin};
-use loadgen_drivers::{Processes, Servers};
+use loadgen_drivers::{
+    Processes, Servers,
+    docker::{ContainerCluster, Origin},
+};
 use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
 use loadgen_systems::{Store, SystemError};
 use loadgen_veil::{Libraries, SimulatedCluster, StartOptions, VeilNodes};

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Deref, path::PathBuf, time::Duration};
 
 use loadgen_cluster::{Cluster, LinkNeeds, NodeLimits};
-use loadgen_docker::{ContainerCluster, Origin};
+use loadgen_drivers::docker::{ContainerCluster, Origin};
 use loadgen_veil::{StartOptions, VeilNodes, settings::driver_options};
 use tokio::{sync::MutexGuard, time::Instant};
 use veil_client::{Client, ClientError, Credential, NewSession};
@@ -68,7 +68,7 @@ impl Containers {
     /// is a failure.
     pub async fn start(options: StartOptions) -> Option<Self> {
         let turn = TURN.lock().await;
-        if let Err(error) = loadgen_docker::ping().await {
+        if let Err(error) = loadgen_drivers::docker::ping().await {
             test_support::skip(error);
             return None;
         }

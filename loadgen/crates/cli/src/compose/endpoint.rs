@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use loadgen_docker::ServiceOutline;
+use loadgen_drivers::docker::ServiceOutline;
 use url::Url;
 
 /// The ports of databases, brokers, mail, debuggers and gRPC.

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 use loadgen_console as console;
-use loadgen_docker::{DEFAULT_FILES, ServiceOutline};
+use loadgen_drivers::docker::{DEFAULT_FILES, ServiceOutline};
 use toml::Value;
 
 use self::endpoint::Endpoint;
@@ -74,7 +74,7 @@ fn survey(file: &Path) -> anyhow::Result<Vec<ServiceOutline>> {
         unconfined: Vec::new(),
     };
     let program = env::current_exe().context("cannot find this executable")?;
-    let services = super::runtime()?.block_on(loadgen_docker::survey(&options, &program));
+    let services = super::runtime()?.block_on(loadgen_drivers::docker::survey(&options, &program));
     services.with_context(|| file.display().to_string())
 }
 

@@ -17,7 +17,7 @@ use loadgen_cluster::{
     retention::Retention,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
-use loadgen_docker::Origin;
+use loadgen_drivers::docker::Origin;
 use loadgen_scenario::{Scenario, UserSystem, client::Driving, node::Source};
 use parking_lot::Mutex;
 
