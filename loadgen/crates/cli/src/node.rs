@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use loadgen_console as console;
-use loadgen_peer::child as peer;
+use loadgen_workload::peer::child as peer;
 use veil_env::end_with_parent;
 
 use super::supervisor;

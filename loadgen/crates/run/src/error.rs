@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use loadgen_cluster::DriverError;
 use loadgen_record::RecordError;
 use loadgen_scenario::ScenarioError;
-use loadgen_systems::SystemError;
-use loadgen_workload::generator::SetUpError;
+use loadgen_workload::{generator::SetUpError, systems::SystemError};
 use veil_client::ClientError;
 use veil_wire::tls::TlsError;
 

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_record::{GrantState, ImageState, NodeReadback, Readback};
 use loadgen_scenario::Load;
-use loadgen_systems::Store;
+use loadgen_workload::systems::Store;
 use tokio::time::Instant;
 use veil_client::{AskError, Client};
 use veil_directory::Refusal;

@@ -12,8 +12,8 @@ use loadgen_drivers::{
     docker::{ContainerCluster, Origin},
 };
 use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
-use loadgen_systems::{Store, SystemError};
 use loadgen_veil::{Libraries, SimulatedCluster, StartOptions, VeilNodes};
+use loadgen_workload::systems::{Store, SystemError};
 use veil_env::network::{Tcp, loopback::Loopback};
 
 use crate::{RunError, RunOptions, progress::Step};
@@ -93,11 +93,11 @@ pub(crate) async fn start_store(
     nodes: u32,
     options: DriverOptions,
 ) -> Result<Started, SystemError> {
-    let servers = loadgen_systems::servers(system, nodes as usize, options.links)?;
+    let servers = loadgen_workload::systems::servers(system, nodes as usize, options.links)?;
     let addresses: Vec<String> = servers.iter().map(|server| server.member.client.clone()).collect();
     let network = Arc::new(Loopback(Arc::new(Tcp::default())));
-    let store = loadgen_systems::connect(system, true, network, &addresses)?;
-    let servers = Servers::new(servers, store.clone(), loadgen_systems::greeting(system)).await?;
+    let store = loadgen_workload::systems::connect(system, true, network, &addresses)?;
+    let servers = Servers::new(servers, store.clone(), loadgen_workload::systems::greeting(system)).await?;
     let cluster = launch(options, None, Arc::new(servers)).await?;
     Ok(Started { cluster, store })
 }

@@ -10,7 +10,7 @@ mod peers;
 pub mod settings;
 mod simulated;
 
-pub use loadgen_peer::Libraries;
+pub use loadgen_workload::peer::Libraries;
 
 pub use self::{
     credentials::Credentials,

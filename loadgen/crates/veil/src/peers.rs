@@ -9,7 +9,7 @@ use loadgen_cluster::{
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
 };
 use loadgen_drivers::Processes;
-use loadgen_peer::{HostConfig, Libraries};
+use loadgen_workload::peer::{HostConfig, Libraries};
 use rand::RngExt as _;
 use veil_env::Entropy;
 use veil_types::Member;

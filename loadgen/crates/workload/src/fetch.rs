@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use loadgen_peer::{Libraries, identity::key_pair, libraries::root_of};
+use crate::peer::{Libraries, identity::key_pair, libraries::root_of};
 use loadgen_record::{Call, Outcome, Reply};
 use rand::{Rng, RngExt};
 use tokio::time::{Instant, sleep_until, timeout_at};

@@ -15,6 +15,7 @@ mod group;
 mod hot;
 mod inbox;
 mod names;
+pub mod peer;
 mod plan;
 mod published;
 mod register;
@@ -25,6 +26,7 @@ mod session;
 pub mod standard;
 mod state;
 mod story;
+pub mod systems;
 mod thumbnail;
 mod view;
 

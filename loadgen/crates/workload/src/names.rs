@@ -57,7 +57,7 @@ impl Names {
 
 #[cfg(test)]
 mod tests {
-    use loadgen_peer::identity::key_pair;
+    use crate::peer::identity::key_pair;
 
     use super::*;
 

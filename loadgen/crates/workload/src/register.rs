@@ -1,6 +1,6 @@
 //! A new user registers.
 
-use loadgen_peer::identity::key_pair;
+use crate::peer::identity::key_pair;
 use loadgen_record::{Call, Reply};
 use rand::Rng;
 use tokio::time::Instant;

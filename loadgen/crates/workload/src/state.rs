@@ -12,8 +12,8 @@ use std::{
     },
 };
 
+use crate::peer::{Libraries, identity::key_pair};
 use loadgen_cluster::pool::Part;
-use loadgen_peer::{Libraries, identity::key_pair};
 use loadgen_photos::Photos;
 use loadgen_record::{Call, Outcome, Reply};
 use parking_lot::{Mutex, RwLock};

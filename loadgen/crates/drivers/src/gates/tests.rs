@@ -3,7 +3,7 @@ use std::net::Ipv4Addr;
 use std::{os::fd::OwnedFd, process::Stdio};
 
 use loadgen_cluster::{launch::pid_of, link::Traffic};
-use loadgen_systems::ports;
+use loadgen_workload::systems::ports;
 use socket2::{Domain, Socket, Type};
 use tokio::process::{Child, Command};
 

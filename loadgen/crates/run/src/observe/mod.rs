@@ -13,7 +13,7 @@ use loadgen_record::{
     transitions::{NodeCondition, Transition},
 };
 use loadgen_scenario::{Limit, NodeResource};
-use loadgen_systems::Polling;
+use loadgen_workload::systems::Polling;
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 use veil_client::{Client, ClientError};

@@ -10,7 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, access::NodeAccess};
 use loadgen_record::{Readback, StageSample, problems::NodeProblem};
 use loadgen_scenario::{Load, Scenario, System};
-use loadgen_systems::Polling;
+use loadgen_workload::systems::Polling;
 use tokio::time::Instant;
 use veil_client::ClientError;
 use veil_env::network::Network;

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use loadgen_record::Readback;
 use loadgen_scenario::BuiltInServer;
-use loadgen_systems::Polling;
+use loadgen_workload::systems::Polling;
 use tokio::time::Instant;
 use veil_client::ClientError;
 

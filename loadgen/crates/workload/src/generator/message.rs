@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use crate::peer::Libraries;
 use futures_util::{SinkExt, StreamExt};
 use loadgen_cluster::{
     access::{OperatorFiles, Security},
     pool::Part,
 };
-use loadgen_peer::Libraries;
 use loadgen_record::{Counted, interval::Interval};
 use loadgen_scenario::OutcomeKind;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};

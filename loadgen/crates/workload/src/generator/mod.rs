@@ -43,10 +43,10 @@ pub use launch::{InProcess, Processes};
 pub use leader::{SetUpError, wait_for_leader};
 pub use message::{Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
 
+use crate::systems::SystemError;
 use loadgen_photos::PhotoError;
 use loadgen_record::{Counted, RecordError};
 use loadgen_scenario::ScenarioError;
-use loadgen_systems::SystemError;
 
 use self::{clock::ClockMismatch, feedback::Feedback, recorder::Counters};
 

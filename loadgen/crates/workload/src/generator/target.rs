@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use crate::systems::{Polling, StoreClient};
 use loadgen_record::Outcome;
 use loadgen_scenario::{BuiltInServer, Load};
-use loadgen_systems::{Polling, StoreClient};
 use tokio::time::{Instant, timeout};
 use veil_client::Client;
 use veil_env::network::Network;
@@ -41,7 +41,7 @@ impl LoadTarget {
             wait_for_leader(&client, load.settle_timeout()).await?;
             return Ok(Self::Veil(client));
         };
-        let store = loadgen_systems::connect(server, load.request_ids, network, &nodes)?;
+        let store = crate::systems::connect(server, load.request_ids, network, &nodes)?;
         let client = StoreClient::new(store, nodes.len(), polling);
         match timeout(load.settle_timeout(), client.led()).await {
             Ok(()) => Ok(Self::Other(Arc::new(client))),

@@ -191,7 +191,7 @@ async fn register(
 ) -> Result<(Users, Operations, Vec<setup::SetUp>), GenerateError> {
     let Task { part, nodes, routes, security, names, registrar, libraries, .. } = task;
     let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
-    let polling = loadgen_systems::Polling::of(&scenario);
+    let polling = crate::systems::Polling::of(&scenario);
     let (load, plan, photos) = draw(scenario, part).await?;
     let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
         let network = security.over(transport.clone(), Some(operator.certificate()?))?;

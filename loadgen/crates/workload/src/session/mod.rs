@@ -4,7 +4,7 @@
 
 mod account;
 
-use loadgen_peer::identity::key_pair;
+use crate::peer::identity::key_pair;
 use loadgen_record::{Call, Outcome, Reply};
 use rand::{Rng, RngExt};
 use tokio::time::Instant;

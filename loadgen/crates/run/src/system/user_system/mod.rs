@@ -273,7 +273,7 @@ impl SystemUnderTest for StartedUserSystem {
 
     fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
         self.start.get_or_init(|| start);
-        Ok(self.nodes.observe(start, loadgen_systems::Polling::Fast))
+        Ok(self.nodes.observe(start, loadgen_workload::systems::Polling::Fast))
     }
 
     fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {

@@ -47,7 +47,7 @@ struct UserNodes {
 impl UserNodes {
     fn new(system: &UserSystem, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
         let node = &system.node;
-        let mut free = loadgen_systems::ports::free(count as usize * node.ports.len())?.into_iter();
+        let mut free = loadgen_workload::systems::ports::free(count as usize * node.ports.len())?.into_iter();
         let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
         let layout = Layout {
             nodes: (1..=u64::from(count))

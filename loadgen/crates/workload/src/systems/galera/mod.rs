@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use veil_types::{Member, NodeId};
 
-use crate::{AttemptError, Held, Store, SystemError, mariadb, ports};
+use crate::systems::{AttemptError, Held, Store, SystemError, mariadb, ports};
 
 /// The path of the replication library on Debian.
 const LIBRARY: &str = "/usr/lib/galera/libgalera_smm.so";

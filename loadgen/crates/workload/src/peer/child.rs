@@ -21,7 +21,7 @@ use veil_env::{
 use veil_peer::transfer::{HashCache, KeysByName, Serving, accept_by_name, serve};
 use veil_types::UserName;
 
-use crate::{holdings::UserHoldings, identity::key_pair, libraries::library_in, online::Speaker};
+use crate::peer::{holdings::UserHoldings, identity::key_pair, libraries::library_in, online::Speaker};
 
 /// How long a caller may take to identify.
 const HELLO: Duration = Duration::from_secs(5);

@@ -11,7 +11,7 @@ use tokio::{
 };
 use veil_types::NodeId;
 
-use crate::{AttemptError, Store};
+use crate::systems::{AttemptError, Store};
 
 /// How long a node may take before another one is asked. It doubles whenever all nodes have needed longer.
 const ATTEMPT: Duration = Duration::from_millis(500);
@@ -151,7 +151,7 @@ mod tests {
     use parking_lot::Mutex;
 
     use super::*;
-    use crate::Held;
+    use crate::systems::Held;
 
     /// Three nodes with scripted answers, and a record of which nodes were asked.
     #[derive(Default)]

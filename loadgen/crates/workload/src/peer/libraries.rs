@@ -14,7 +14,7 @@ use veil_peer::{
 };
 use veil_types::{ImageId, UserName};
 
-use crate::identity::key_pair;
+use crate::peer::identity::key_pair;
 
 /// The name of a file in the folder of a peer process. It has a line for each image of one of its users, and only
 /// grows.

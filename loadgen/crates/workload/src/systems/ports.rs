@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use veil_env::network::bind;
 use veil_types::Member;
 
-use crate::SystemError;
+use crate::systems::SystemError;
 
 /// The first port for servers. Systems do not use this range for outgoing connections, so the port of a server that is
 /// down stays free.

@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use veil_env::network::Network;
 
 use super::message::Message;
-use crate::AttemptError;
+use crate::systems::AttemptError;
 
 /// The number of connections to each member. A member reads each of them in a separate thread.
 const CONNECTIONS: usize = 4;

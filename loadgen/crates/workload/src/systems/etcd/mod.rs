@@ -30,7 +30,7 @@ use self::{
     message::{Fields, Message},
     sessions::{Session, Sessions},
 };
-use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
+use crate::systems::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
 
 /// Methods of etcd.
 const TXN: &str = "etcdserverpb.KV/Txn";

@@ -13,7 +13,7 @@ use mysql_async::{Conn, Error, Opts, OptsBuilder, ServerError, prelude::Queryabl
 use parking_lot::Mutex;
 use veil_types::{ImageId, Member, NodeId};
 
-use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
+use crate::systems::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
 
 /// One statement per line, as the server requires on its first run. A grant without a number of views belongs to the
 /// owner.

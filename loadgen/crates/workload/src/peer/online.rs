@@ -14,7 +14,7 @@ use veil_crypto::identity::{PublicKey, SessionToken};
 use veil_directory::{MAX_SESSION_MS, Refusal};
 use veil_types::{ImageId, UserName};
 
-use crate::{identity::key_pair, libraries::Held};
+use crate::peer::{identity::key_pair, libraries::Held};
 
 /// The interval between checks for new images.
 const LOOK: Duration = Duration::from_millis(25);
