@@ -2,9 +2,9 @@
 
 use std::{fs, path::Path};
 
+use crate::recording::{Conversion, MAX_FILE, convert};
 use anyhow::{Context as _, ensure};
 use loadgen_console as console;
-use loadgen_har::{Conversion, MAX_FILE, convert};
 use veil_env::files::{self, Existing, write_whole};
 
 /// What `init` calls it.

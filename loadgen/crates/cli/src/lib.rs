@@ -9,6 +9,7 @@ mod har;
 mod http;
 pub mod node;
 mod play;
+pub mod recording;
 mod scenario;
 mod shell;
 mod summary;

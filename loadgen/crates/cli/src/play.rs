@@ -2,11 +2,11 @@
 
 use std::{cell::RefCell, collections::BTreeMap, ops::Range, path::Path};
 
+use crate::recording::{Reference, Replay};
 use anyhow::Context as _;
 use loadgen_client::{Answered, Op, Turn};
 use loadgen_cluster::requests::Exchanged;
 use loadgen_console as console;
-use loadgen_har::{Reference, Replay};
 use loadgen_run::DryRun;
 use loadgen_scenario::{
     UserSystem,

@@ -1,6 +1,6 @@
 //! Recognises the values that a client makes up, and that must be new each time.
 
-use crate::{
+use crate::recording::{
     exchange::Exchange,
     fields::{Place, Sent},
     words::{ends_with, identifier, is_among, is_id, is_number, is_token, is_uuid, mentions, quoted},

@@ -8,7 +8,7 @@ use regex_lite::Regex;
 use serde::de::IgnoredAny;
 use url::form_urlencoded;
 
-use crate::{
+use crate::recording::{
     body::{Body, is_interleaved},
     exchange::{Exchange, header},
     words::{Pairs, identifier, is_id, is_number, is_token, mentions, pattern},

@@ -10,7 +10,7 @@ use std::{
 use loadgen_scenario::template::css;
 use serde_json::Value;
 
-use crate::{
+use crate::recording::{
     exchange::{Exchange, Response},
     fields::{Sent, subject},
     words::{Tokens, ends_with, identifier, is_id, is_number, member, pattern, quoted, verbatim},

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use serde_json::Value;
 use url::Url;
 
-use crate::{
+use crate::recording::{
     exchange::Exchange,
     words::{identifier, is_among, is_number, is_token, member, quoted, verbatim},
 };

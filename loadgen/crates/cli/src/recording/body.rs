@@ -6,7 +6,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use url::form_urlencoded;
 
-use crate::words::Pairs;
+use crate::recording::words::Pairs;
 
 /// A larger body goes into a file, since a scenario has little room, bytes.
 const MAX_INLINE: usize = 256 << 10;

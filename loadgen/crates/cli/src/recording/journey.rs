@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use loadgen_scenario::{secrets::is_secret_name, template::Template};
 use serde_json::Value;
 
-use crate::{
+use crate::recording::{
     body::{Body, Upload},
     exchange::{Exchange, header},
     expect,

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use loadgen_scenario::{OperationId, ScenarioText};
 use url::Position;
 
-use crate::{
+use crate::recording::{
     archive::Archive,
     body::Body,
     exchange::{Call, Exchange, Response, header},

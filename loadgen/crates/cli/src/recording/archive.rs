@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use url::Url;
 
-use crate::{
+use crate::recording::{
     HarError,
     body::{Body, is_binary, list, text},
     exchange::{Call, Exchange, Response, header},

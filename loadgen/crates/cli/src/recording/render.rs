@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use toml::{Table, Value};
 
-use crate::{
+use crate::recording::{
     journey::{Journey, Step},
     words::Numbering,
 };

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use url::Url;
 
-use crate::{
+use crate::recording::{
     body::Body,
     words::{Pairs, identifier, is_number, is_token},
 };

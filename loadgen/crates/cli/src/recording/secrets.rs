@@ -9,7 +9,7 @@ use loadgen_scenario::{
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::{
+use crate::recording::{
     body::Body,
     exchange::Exchange,
     fields::{Place, Sent, append},

@@ -1,6 +1,6 @@
 //! Tells which requests belong to logging in.
 
-use crate::{
+use crate::recording::{
     exchange::{Exchange, header},
     fields::{Place, Sent},
     words::{identifier, is_among, is_number, is_token, mentions},

@@ -11,7 +11,7 @@ use loadgen_scenario::{
 use serde_json::{Value, json};
 use url::Url;
 
-use crate::{
+use crate::recording::{
     HarError,
     archive::Archive,
     body::Body,
