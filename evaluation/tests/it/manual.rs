@@ -1,6 +1,6 @@
 //! The generated pages of the manual.
 
-use evaluation_check::{invariants, promise};
+use evaluation_analysis::check::{invariants, promise};
 use loadgen_scenario::HistoryCheck;
 use test_support::manual::generated;
 
@@ -21,7 +21,7 @@ fn the_page_of_checks_is_up_to_date() {
         let numbers: Vec<_> = invariants(check).iter().map(u8::to_string).collect();
         body += &format!("| `{}` | {} | {} |\n", check.name(), numbers.join(", "), promise(check));
     }
-    generated("checks", "Checks", "the checkers in `evaluation/crates/check`", &body);
+    generated("checks", "Checks", "the checkers in `evaluation/crates/analysis/src/check`", &body);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_check::{Located, anomalies};
+use crate::check::{Located, anomalies};
 use loadgen_record::{quantity::counted, read::RunDirectory};
 
 use crate::failover::Failover;

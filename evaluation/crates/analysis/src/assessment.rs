@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_check::CheckReport;
+use crate::check::CheckReport;
 use loadgen_record::{
     limit::Stalls,
     properties::Property,
@@ -109,7 +109,7 @@ impl Assessment {
 /// Computes all results of a run. This is a pure function without I/O.
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
-    let checks = evaluation_check::run_all(run);
+    let checks = crate::check::run_all(run);
     let limits = limit::evaluate(run, &failovers);
     let findings = findings::find(run, &failovers, &checks, &limits);
     let by_operation = Tally::by_kind(run.rows().iter(), run.precision());

@@ -5,6 +5,7 @@ pub mod absences;
 pub mod anomalies;
 pub mod assessment;
 pub mod caveats;
+pub mod check;
 pub mod curve;
 pub mod downtime;
 pub mod failover;

@@ -114,7 +114,7 @@ impl Parent {
             // As if the run had ended here, and its latest read were the final one.
             (run.history_flaw, run.manifest.complete) = (None, true);
             run.history.exchanges.standard.has_final_answer = true;
-            checks::violations(&run, &[], &evaluation_check::run_all(&run))
+            checks::violations(&run, &[], &evaluation_analysis::check::run_all(&run))
         });
         let is_suspect =
             found.iter().flatten().any(|one| !self.args.tolerated.contains(&violation(one).signature()));

@@ -2,11 +2,11 @@
 
 use evaluation_analysis::{
     anomalies::Episode,
+    check::{CheckReport, CheckResult},
     failover::{Failover, Recover, Unavailable},
     series::Bucket,
     waits::Wait,
 };
-use evaluation_check::{CheckReport, CheckResult};
 use loadgen_record::read::{ErrorCount, RunDirectory, escape::cell};
 use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, client::OperationNames};
 

@@ -16,7 +16,11 @@ pub(crate) const LEAST: &str = "least.toml";
 
 /// When each lost write was acknowledged, in order, s.
 pub(crate) fn lost_writes(run: &RunDirectory) -> Vec<f64> {
-    evaluation_check::anomalies(run).iter().filter(|one| one.is_loss()).map(|one| one.at_s).collect()
+    evaluation_analysis::check::anomalies(run)
+        .iter()
+        .filter(|one| one.is_loss())
+        .map(|one| one.at_s)
+        .collect()
 }
 
 /// The moments around which the logs are quoted for an episode, s.

@@ -2,8 +2,7 @@
 
 use std::fmt::Write;
 
-use evaluation_analysis::{absences::Absences, assessment::Assessment, verdict::Verdict};
-use evaluation_check::CheckResult;
+use evaluation_analysis::{absences::Absences, assessment::Assessment, check::CheckResult, verdict::Verdict};
 use loadgen_record::{
     properties::Property,
     quantity::thousands,

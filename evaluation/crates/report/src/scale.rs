@@ -2,8 +2,7 @@
 
 use std::{path::Path, process::Command, time::Instant};
 
-use evaluation_analysis::assessment::assess;
-use evaluation_check::CheckResult;
+use evaluation_analysis::{assessment::assess, check::CheckResult};
 use evaluation_synthetic::{
     generated::{self, HistoryPlan},
     load_test::LoadTest,

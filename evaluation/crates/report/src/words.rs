@@ -6,11 +6,11 @@ pub use evaluation_analysis::failover::words::{
 };
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
+    check::{CheckReport, CheckResult},
     failover::{Elect, Failover, KindFigures, Unavailable, words::participle},
     growth,
     limit::LimitReport,
 };
-use evaluation_check::{CheckReport, CheckResult};
 use loadgen_judge::excuses;
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use evaluation_check::{CheckReport, CheckResult, Located, diagnosed};
+use crate::check::{CheckReport, CheckResult, Located, diagnosed};
 use loadgen_judge::{HEADLINE_WIDTH, Member, Violation};
 use loadgen_record::{
     Readback, process_name,

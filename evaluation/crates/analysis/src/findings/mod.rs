@@ -4,7 +4,7 @@ pub mod checks;
 mod limits;
 mod silences;
 
-use evaluation_check::CheckReport;
+use crate::check::CheckReport;
 pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant, rules::checks::violation};
 use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, rules};
 use loadgen_record::{

@@ -216,7 +216,7 @@ fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedRes
 }
 
 fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
-    let reports = evaluation_check::run_all(run);
+    let reports = evaluation_analysis::check::run_all(run);
     let mut findings =
         Vec::from_iter(checks::violations(run, &[], &reports).iter().map(violation).map(|found| Finding {
             by: found.rule.name().to_owned(),

@@ -13,7 +13,9 @@ pub(super) fn of(run: &RunDirectory, finding: &Finding) -> String {
     match &finding.rule {
         Rule::Check(check) => {
             let workload = run.scenario.cluster.workload().filter(|_| *check == HistoryCheck::Consistency);
-            workload.and_then(of_workload).unwrap_or_else(|| evaluation_check::promise(*check).into())
+            workload
+                .and_then(of_workload)
+                .unwrap_or_else(|| evaluation_analysis::check::promise(*check).into())
         }
         Rule::Limit { text, .. } => text.clone(),
         Rule::Property(Source::Log, _) => format!("no log matches the pattern \"{name}\""),

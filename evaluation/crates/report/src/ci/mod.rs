@@ -12,11 +12,11 @@ use std::{
 
 use evaluation_analysis::{
     assessment::Assessment,
+    check::CheckResult,
     findings::{Rule, Variant},
     limit::LimitReport,
     verdict::Verdict,
 };
-use evaluation_check::CheckResult;
 use loadgen_console as console;
 use loadgen_record::{properties::Status, read::RunDirectory};
 

@@ -223,7 +223,7 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
     }
     let mut all: Vec<_> = std::iter::once(all).chain(kinds.into_values()).map(Counts::finish).collect();
     all.extend(only.map(|(_, kind)| Operations { name: kind.name, ..all[0].clone() }));
-    for write in evaluation_check::anomalies(run) {
+    for write in evaluation_analysis::check::anomalies(run) {
         let Some(lost) = &write.anomaly.diagnosis.lost_write else { continue };
         let column = ((write.at_s / column_s) as usize).min(columns - 1);
         for kind in all.iter_mut().filter(|kind| kind.name == "all" || kind.name == lost.f) {

@@ -139,13 +139,13 @@ fn anomaly_lanes(
     x: Scale,
     y: f64,
 ) -> f64 {
-    let anomalies = evaluation_check::anomalies(run);
+    let anomalies = evaluation_analysis::check::anomalies(run);
     if anomalies.is_empty() {
         return y;
     }
     let names: BTreeSet<_> = anomalies.iter().map(|one| one.anomaly.name).collect();
     plot::heading(drawing, y + 36.0, &format!("Anomalies: {}", Vec::from_iter(names).join(", ")), &[]);
-    let answers = Vec::from_iter(anomalies.iter().flat_map(evaluation_check::Located::answers));
+    let answers = Vec::from_iter(anomalies.iter().flat_map(evaluation_analysis::check::Located::answers));
     let mut top = y + 48.0;
     for id in run.node_ids() {
         let node = format!("n{id}");

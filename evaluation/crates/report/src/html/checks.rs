@@ -1,7 +1,6 @@
 //! What the checks found.
 
-use evaluation_analysis::assessment::Assessment;
-use evaluation_check::CheckResult;
+use evaluation_analysis::{assessment::Assessment, check::CheckResult};
 use loadgen_record::{quantity::thousands, read::RunDirectory};
 use loadgen_scenario::HistoryCheck;
 use maud::{Markup, PreEscaped, html};
@@ -10,7 +9,8 @@ use crate::{page::mark, words};
 
 /// Which invariants a check looks at: `invariants 2, 3`.
 fn invariants(check: HistoryCheck) -> String {
-    let numbers: Vec<String> = evaluation_check::invariants(check).iter().map(u8::to_string).collect();
+    let numbers: Vec<String> =
+        evaluation_analysis::check::invariants(check).iter().map(u8::to_string).collect();
     format!("{} {}", if numbers.len() == 1 { "invariant" } else { "invariants" }, numbers.join(", "))
 }
 
@@ -29,7 +29,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, words::status(report))) }
                 td.n { (thousands(report.operations)) }
                 td.text {
-                    (evaluation_check::promise(report.check))
+                    (evaluation_analysis::check::promise(report.check))
                     @if report.check != HistoryCheck::Consistency { " (" (invariants(report.check)) ")" }
                     @if let Some(effort) = &report.effort { br; span.quiet { (effort) } }
                 }
@@ -40,7 +40,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 h3 { (report.check.name()) ": " (words::violations(*violations)) }
                 @if *violations > examples.len() as u64 { p.quiet { "The first " (examples.len()) ":" } }
                 @let drawings = match report.check {
-                    HistoryCheck::Consistency => evaluation_check::drawings(run),
+                    HistoryCheck::Consistency => evaluation_analysis::check::drawings(run),
                     _ => Vec::new(),
                 };
                 ul.examples { @for (place, example) in examples.iter().enumerate() { li {

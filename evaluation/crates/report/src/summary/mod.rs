@@ -22,9 +22,9 @@ pub use self::{
 use self::{finding::Finding, measured::AfterWarmup};
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
+    check::{CheckReport, CheckResult},
     limit::LimitReport,
 };
-use evaluation_check::{CheckReport, CheckResult};
 use loadgen_record::{
     read::{RunDirectory, Unrecorded, escape},
     statistics::Latencies,

@@ -2,10 +2,10 @@
 
 use evaluation_analysis::{
     assessment::Assessment,
+    check::{CheckReport, CheckResult},
     failover::{Elect, Failover, KindFigures, Recover, words::participle},
     verdict::Verdict,
 };
-use evaluation_check::{CheckReport, CheckResult};
 use loadgen_record::{
     process_name,
     properties::{Property, Status},
