@@ -16,18 +16,18 @@ use std::{
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
-use evaluation_experiment::{
-    capacity,
-    experiment::{self, ResumeArgs},
-    history,
-    overlay::{self, MAX_RUNS, MIN_RUNS},
-    regress::{self, JudgingArgs, RegressArgs},
-    simulate::{self, SeedArgs, SimulateArgs},
-};
-use evaluation_hunt::{self as hunt, AttemptArgs, HuntArgs, LearnArgs, ReplayArgs};
 use evaluation_report::{
     Made, ci, summary_json,
     terminal::{self, Detail},
+};
+use evaluation_search::{
+    capacity,
+    experiment::{self, ResumeArgs},
+    history,
+    hunt::{self as hunt, AttemptArgs, HuntArgs, LearnArgs, ReplayArgs},
+    overlay::{self, MAX_RUNS, MIN_RUNS},
+    regress::{self, JudgingArgs, RegressArgs},
+    simulate::{self, SeedArgs, SimulateArgs},
 };
 use indicatif::ProgressBar;
 use loadgen_cli::{
@@ -253,7 +253,7 @@ enum Command {
     /// runs without a bug, and must not fail. If a bug is not found, a checker or a scenario is missing.
     #[cfg(feature = "mutants")]
     #[command(after_help = MUTANTS_EXIT_CODES)]
-    Mutants(evaluation_experiment::mutants::MutantsArgs),
+    Mutants(evaluation_search::mutants::MutantsArgs),
     #[command(flatten)]
     Shell(ShellCommand),
     #[command(flatten)]
@@ -361,13 +361,13 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         Command::Learn(args) => Ok(hunt::learn(&args)?),
         Command::Replay(args) => Ok(hunt::replay(*args, detail)?),
         Command::Attempt(args) => {
-            evaluation_experiment::child::reply(hunt::attempt(&args, RESEED).map_err(Into::into))
+            evaluation_search::child::reply(hunt::attempt(&args, RESEED).map_err(Into::into))
         }
         Command::Simulate(args) => simulate::main(&args),
         Command::Seed(args) => simulate::run_seed(&args, RESEED),
         Command::History { folder } => append_history(&folder),
         #[cfg(feature = "mutants")]
-        Command::Mutants(mutants) => evaluation_experiment::mutants::main(&mutants),
+        Command::Mutants(mutants) => evaluation_search::mutants::main(&mutants),
         Command::Shell(command) => command.run(Arguments::command()).map(|()| ExitCode::SUCCESS),
         Command::Node(node) => Ok(child::main(&node)),
         Command::Generate(generator) => Ok(generate::main(&generator)),

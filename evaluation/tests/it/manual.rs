@@ -29,10 +29,15 @@ fn the_page_of_strategies_is_up_to_date() {
     let mut body = "A [hunt](../testing/hunt.md) divides its time among the strategies that apply, in proportion to their \
                     shares.\n\n| strategy | tries | share in an application | in a data store |\n| --- | --- | --- | --- |\n"
         .to_owned();
-    for one in evaluation_hunt::STRATEGIES {
+    for one in evaluation_search::hunt::STRATEGIES {
         body += &format!("| `{}` | {} | {} | {} |\n", one.name, one.about, one.application, one.store);
     }
-    generated("strategies", "Strategies of a hunt", "the table in `evaluation/crates/hunt`", &body);
+    generated(
+        "strategies",
+        "Strategies of a hunt",
+        "the table in `evaluation/crates/search/src/hunt`",
+        &body,
+    );
 }
 
 #[test]

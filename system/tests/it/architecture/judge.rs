@@ -91,7 +91,7 @@ fn no_other_crate_decides_a_limit() {
 /// Experiments and comparisons add up the verdicts of their runs. `check` passes on the result of a checker.
 #[test]
 fn no_other_crate_decides_the_verdict_of_a_run_or_a_hunt() {
-    let allowed = [JUDGE, "evaluation/crates/experiment/", "evaluation/src/check.rs"];
+    let allowed = [JUDGE, "evaluation/crates/search/", "evaluation/src/check.rs"];
     let made = ["Verdict::of(", " = Verdict::", "=> Verdict::", "=> (Verdict::", "verdict: Verdict::"];
     assert_eq!(outside(&allowed, &made), [""; 0]);
 }

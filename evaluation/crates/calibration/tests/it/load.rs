@@ -2,7 +2,7 @@
 
 use evaluation_analysis::assessment::assess;
 use evaluation_calibration::{Latency, Script};
-use evaluation_experiment::runs::{Metric, Run};
+use evaluation_search::runs::{Metric, Run};
 use loadgen_record::{
     quantity::{rate, time},
     read::RunDirectory,

@@ -69,7 +69,7 @@ impl Outputs {
         let index =
             json!({ "format": 1, "name": "scripted", "program": "", "machine": machine, "runs": runs });
         fs::write(folder.join("experiment.json"), index.to_string()).unwrap();
-        evaluation_experiment::experiment::make(&folder).unwrap();
+        evaluation_search::experiment::make(&folder).unwrap();
         let summary = fs::read_to_string(folder.join("experiment.md")).unwrap();
         Self { folder, summary, ledgers, narrow: "experiment.csv", _root: root }
     }

@@ -1,0 +1,393 @@
+//! The course of a hunt: it makes runs, saves each new finding at once, and shrinks them at the end.
+
+use std::{
+    cell::RefCell,
+    io::IsTerminal,
+    time::{Duration, Instant},
+};
+
+use crate::batch::{Progress, Runs};
+use humantime::format_duration;
+use loadgen_console as console;
+use loadgen_record::{quantity::counted, read::escape};
+use loadgen_run::search::Status;
+use loadgen_scenario::{Fault, Scenario};
+use veil_env::os_error::with_causes;
+
+use crate::hunt::{
+    args::{HuntArgs, Request},
+    error::{HuntError, Result},
+    findings::Reproduction,
+    jobs::Jobs,
+    outcome::Outcome,
+    output, page, plan,
+    planner::{Purpose, Run},
+    pool::{self, Chooser, Judged, Pool, STOPPED},
+    reduce::{Failure, Reducer},
+    search::Search,
+    summary::Summary,
+    trial::describe_all,
+};
+
+/// The search gives up after this many runs in a row could not be made.
+const MAX_ERRORS: u32 = 8;
+/// Further findings are listed, but their runs are not kept.
+const MAX_KEPT: usize = 20;
+/// After the time limit, runs get this many times the convergence timeout to end. All their own waits are shorter.
+const OVERTIME: u32 = 15;
+
+const CONTROL: &str = "a control without faults";
+
+/// A hunt in progress.
+struct Hunt<'a> {
+    args: &'a HuntArgs,
+    pool: &'a Pool,
+    search: Search,
+    jobs: Jobs,
+    progress: Progress,
+    began: Instant,
+    /// What it is doing, in words, and since when.
+    activity: (String, Instant),
+    /// When a run last began or reached a step. A control has many steps, and one activity.
+    last_step: Instant,
+    /// How many runs in a row could not be made.
+    errors: u32,
+    /// What has kept it from choosing a trial.
+    fatal: Option<HuntError>,
+    /// The first run of each finding, with the index of that.
+    failures: Vec<(usize, Failure)>,
+    undecided: Option<Judged>,
+    /// The runs that wait for their controls.
+    held: Vec<(Purpose, Run, Judged)>,
+}
+
+/// Searches, and shrinks what was found.
+pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Result<Summary> {
+    let (began, base) = (Instant::now(), &request.base);
+    let (jobs, page) = (Jobs::new(args.common.jobs, base), page::path(&args.common.run, base.seed));
+    let inventory = loadgen_run::on_this_machine(&base.cluster, &std::env::current_exe()?).await;
+    let mut search = Search::new(request, args.faults.clone(), inventory)?;
+    search.summary.page = args.keep_going.then_some(page);
+    pool.tolerated.replace(search.summary.findings.tolerated());
+    pool.tolerated_after.replace(search.summary.findings.tolerated_after());
+    console::remark("starting the system");
+    let (progress, activity) = (args.common.progress(), (String::new(), began));
+    let hunt = RefCell::new(Hunt {
+        args,
+        pool,
+        search,
+        jobs,
+        progress,
+        began,
+        activity,
+        last_step: began,
+        errors: 0,
+        fatal: None,
+        failures: Vec::new(),
+        undecided: None,
+        held: Vec::new(),
+    });
+    let mut result = make_runs(&hunt, pool).await;
+    let mut hunt = hunt.into_inner();
+    if result.is_ok() {
+        result = hunt.finish().await;
+    }
+    let mut summary = hunt.search.summary;
+    summary.findings.all.sort_by_key(|entry| entry.harm);
+    let smallest = summary.findings.failures().find_map(|entry| entry.smallest.clone());
+    summary.smallest = smallest;
+    match result.and(page::write(&summary, true)) {
+        Err(error) if summary.smallest.is_none() => return Err(error),
+        Err(error) => summary.interrupted = Some(with_causes(&error)),
+        Ok(()) => {}
+    }
+    Ok(summary)
+}
+
+async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
+    let make = async |(mut run, scenario): (Run, Scenario)| {
+        let (began, has_raised_rate) = (Instant::now(), run.has_raised_rate);
+        let has_trials = !matches!(run.purpose, Purpose::DataControl(_));
+        let mut trials = Trials { hunt, run: &mut run, began, planned: None };
+        let result = pool.run(&scenario, has_raised_rate, has_trials.then_some(&mut trials)).await;
+        (run, result)
+    };
+    let mut runs = Runs::default();
+    let mut goes_on = Ok(true);
+    while matches!(goes_on, Ok(true))
+        && let Some((run, result)) = runs.next(|running| hunt.borrow_mut().next_run(running).map(&make)).await
+    {
+        goes_on = hunt.borrow_mut().end_run(run, result);
+    }
+    if pool.is_interrupted.get() {
+        hunt.borrow_mut().search.summary.interrupted = Some(STOPPED.to_owned());
+    }
+    pool.drain(runs).await;
+    hunt.borrow_mut().fatal.take().map_or(goes_on.map(drop), Err)
+}
+
+/// The trials of one run.
+struct Trials<'a, 'b> {
+    hunt: &'a RefCell<Hunt<'b>>,
+    run: &'a mut Run,
+    began: Instant,
+    /// The next one in words, until it begins.
+    planned: Option<String>,
+}
+
+impl Chooser for Trials<'_, '_> {
+    fn next_trial(&mut self, status: Status) -> Option<Scenario> {
+        let mut hunt = self.hunt.borrow_mut();
+        let trial = hunt.next_trial(self.run, &status, self.began);
+        let cluster = &hunt.search.planner.known.base.cluster;
+        let is_control = matches!(self.run.purpose, Purpose::Control(..) | Purpose::ExitControl(_));
+        let faults = trial.as_deref().filter(|faults| !is_control && !faults.is_empty());
+        self.planned = faults.map(|faults| describe_all(faults, cluster));
+        let activity = match &self.planned {
+            Some(planned) => format!("next: {planned}"),
+            None if is_control => CONTROL.to_owned(),
+            None if trial.is_some() => describe_all(&[], cluster),
+            None => "checking the run".to_owned(),
+        };
+        hunt.show(Some(activity));
+        Some(plan::with_faults(&self.run.plan.scenario, &trial?))
+    }
+
+    fn hear_injected(&mut self) {
+        self.hunt.borrow_mut().show(self.planned.take());
+    }
+}
+
+impl Hunt<'_> {
+    fn show(&mut self, activity: Option<String>) {
+        if let Some(activity) = activity {
+            self.last_step = Instant::now();
+            if activity != self.activity.0 {
+                self.activity = (activity, self.last_step);
+            }
+        }
+        let summary = &mut self.search.summary;
+        summary.seconds = self.began.elapsed().as_secs_f64();
+        let (trials, found) =
+            (counted(summary.trials, "trial"), counted(summary.findings.all.len() as u64, "finding"));
+        let (limit, (activity, since)) = (self.args.time_limit, &self.activity);
+        // A spinner has one line, and a log has room for the whole call.
+        let width = if std::io::stderr().is_terminal() { 60 } else { 400 };
+        self.progress.show(format!(
+            "{} of {} s: {trials}, {found}; {} ({} s)",
+            (limit - self.search.left()).as_secs(),
+            limit.as_secs(),
+            escape::short_line(activity, width),
+            since.elapsed().as_secs()
+        ));
+    }
+
+    /// Plans another run beside those that are `running`, if one is due.
+    fn next_run(&mut self, running: usize) -> Option<(Run, Scenario)> {
+        self.show(None);
+        let (left, known) = (self.search.left(), &self.search.planner.known);
+        let convergence = known.base.cluster.convergence();
+        let overtime = OVERTIME * convergence.unwrap_or_default().max(Duration::from_secs(60))
+            + plan::warmup(&known.base.load);
+        if self.pool.is_interrupted.get()
+            || self.fatal.is_some()
+            || (left.is_zero() && self.last_step.elapsed() > overtime)
+        {
+            self.pool.cancel();
+            return None;
+        }
+        let may_begin = match self.search.ready_s {
+            None => running == 0 && !left.is_zero(),
+            // A doubt is worth more time.
+            Some(_) if self.search.planner.queue.iter().any(|(purpose, _)| purpose.is_follow_up()) => {
+                self.jobs.has_room(running) && (running == 0 || known.is_store())
+            }
+            Some(_) if left <= 8 * known.election() => false,
+            // An application is started once, and kept.
+            Some(_) if !known.is_store() && self.args.common.jobs.is_none() => running == 0,
+            Some(_) => self.jobs.has_room(running),
+        };
+        let run = may_begin
+            .then(|| self.search.planner.next_run())?
+            .map_err(|error| self.fatal = Some(error.into()))
+            .ok()?;
+        if let Purpose::DataControl(length) = run.purpose {
+            self.show(Some(CONTROL.to_owned()));
+            let mut scenario = run.plan.scenario.clone();
+            scenario.load.stages.last_mut().into_iter().for_each(|stage| stage.length = length);
+            return Some((run, scenario));
+        }
+        self.show(Some("starting the system, and waiting until it works".to_owned()));
+        let scenario = self.search.planner.provisions(&run);
+        Some((run, scenario))
+    }
+
+    /// Answers a run that `began` then, and whose system is steady.
+    fn next_trial(&mut self, run: &mut Run, status: &Status, began: Instant) -> Option<Vec<Fault>> {
+        let is_first = self.search.ready_s.is_none();
+        if run.start.is_zero() {
+            run.start = began.elapsed();
+        }
+        let trial = self.search.next_trial(run, status).map_err(|error| self.fatal = Some(error)).ok()?;
+        if is_first {
+            self.pool.is_prepared.set(!self.jobs.is_serial());
+            let known = &self.search.planner.known;
+            let kinds = counted((known.kinds.len() + known.message_kinds.len()) as u64, "type");
+            self.progress.remark(&format!(
+                "hunting for {} with {kinds} of faults",
+                format_duration(self.args.time_limit)
+            ));
+        }
+        trial
+    }
+
+    /// Takes note of a run. Returns whether the search goes on.
+    fn end_run(&mut self, mut run: Run, mut result: Result<Option<Judged>>) -> Result<bool> {
+        self.show(None);
+        if let Some(place) = self.held.iter().position(|(purpose, ..)| *purpose == run.purpose) {
+            let control = result.as_mut().ok().and_then(Option::as_mut).map(|judged| &mut judged.outcome);
+            self.release(place, control)?;
+            if result.is_err() || !self.goes_on() {
+                return Ok(self.goes_on());
+            }
+        }
+        let Search { planner, summary, ready_s, .. } = &mut self.search;
+        // An error in the first run is usually the scenario's, but a night is not to be lost to a race at the start.
+        let allowed_errors = if ready_s.is_some() { MAX_ERRORS } else { u32::from(self.args.keep_going) };
+        match result {
+            Ok(None) => {
+                summary.interrupted = Some("a run did not end in time, so a node may hang".to_owned());
+                self.search.add_unjudged(&run);
+            }
+            Ok(Some(mut judged)) => {
+                self.errors = 0;
+                if self.search.queue_control(&run, &mut judged.outcome, !self.args.keep_going) {
+                    let first = judged
+                        .outcome
+                        .findings
+                        .iter()
+                        .find(|one| one.needs_control)
+                        .map(|one| escape::line(&one.text));
+                    self.progress.remark(&format!(
+                        "{}; checking whether the load alone does that",
+                        first.unwrap_or_default()
+                    ));
+                    self.held.push((self.search.planner.queue[0].0, run, judged));
+                    return Ok(true);
+                }
+
+                let tolerated = self.pool.tolerated.borrow().len();
+                self.add(run, judged)?;
+                // Another start would end in the same way.
+                let never_works =
+                    self.search.ready_s.is_none() && self.pool.tolerated.borrow().len() == tolerated;
+                return Ok(!never_works && self.goes_on());
+            }
+            Err(_) if run.purpose.is_isolation() => {}
+            Err(error) if self.errors == allowed_errors => return Err(error),
+            Err(error) => {
+                self.errors += 1;
+                // Runs may be competing for a port or a file.
+                if self.errors == MAX_ERRORS / 2 {
+                    self.jobs.make_serial();
+                }
+                summary.add_undecided(with_causes(&error));
+                planner.learn(&mut run, None);
+            }
+        }
+        Ok(true)
+    }
+
+    fn goes_on(&self) -> bool {
+        !self.is_stuck() && (self.args.keep_going || self.failures.is_empty())
+    }
+
+    /// Counts a run that has waited for its control; `None` if that has not ended.
+    fn release(&mut self, place: usize, control: Option<&mut Outcome>) -> Result<()> {
+        let (_, run, mut judged) = self.held.remove(place);
+        self.search.apply_control(&run, &mut judged.outcome, control);
+        self.add(run, judged)
+    }
+
+    fn add(&mut self, mut run: Run, mut judged: Judged) -> Result<()> {
+        let (is_decided, mut new) = self.search.add(&mut run, &mut judged.outcome);
+        let summary = &mut self.search.summary;
+        self.pool.known.replace(summary.findings.all.iter().map(|entry| entry.signature.clone()).collect());
+        self.pool.tolerated.replace(summary.findings.tolerated());
+        new.truncate(if self.args.keep_going { MAX_KEPT - self.failures.len() } else { 1 });
+        let mut first = None;
+        for (index, finding) in new {
+            self.progress.remark(&format!(
+                "found after {:.0} s: {}",
+                summary.seconds,
+                escape::line(&finding.text)
+            ));
+            let folder = match &first {
+                None => first.insert(judged.keep(&self.args.common.run.output, "")?).clone(),
+                Some(first) => pool::copy_run(first)?,
+            };
+            let failure = Failure::new(&run, finding, &judged);
+            output::save(
+                &mut summary.findings,
+                index,
+                folder,
+                &failure.scenario(),
+                run.faults.len(),
+                Reproduction::default(),
+            )?;
+            if self.args.keep_going {
+                output::report(&summary.findings.all[index])?;
+            }
+            self.failures.push((index, failure));
+        }
+        if !is_decided {
+            self.undecided = Some(judged);
+        }
+        page::write(summary, false)
+    }
+
+    /// Whether nodes that were already running have stopped working. There is no fresh copy of those.
+    fn is_stuck(&self) -> bool {
+        self.search.planner.known.base.cluster.is_running()
+            && self.failures.iter().any(|(_, one)| one.finding.is_lateness)
+    }
+
+    async fn finish(&mut self) -> Result<()> {
+        // After a finding, the hunt makes no further control.
+        while !self.held.is_empty() {
+            self.release(0, None)?;
+        }
+        let is_stuck = self.is_stuck();
+        if let Some(run) = self.undecided.take().filter(|_| self.args.keep_going || self.failures.is_empty())
+        {
+            self.search.summary.undecided_run = Some(run.keep(&self.args.common.run.output, "-undecided")?);
+        }
+        for (index, failure) in std::mem::take(&mut self.failures) {
+            if !is_stuck && !self.pool.is_interrupted.get() && self.args.shrink_limit != Some(Duration::ZERO)
+            {
+                self.shrink(index, failure).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn shrink(&mut self, index: usize, failure: Failure) -> Result<()> {
+        let Self { args, pool, search: Search { summary, planner, .. }, jobs, progress, .. } = self;
+        let shrunk_from = summary.findings.all[index].smallest.as_ref().map_or(0, |first| first.shrunk_from);
+        let reducer = Reducer { pool, jobs, progress, known: &planner.known };
+        let (scenario, run, reproduction) = reducer.reduce(failure, args.shrink_limit).await;
+        let Some(before) = summary.findings.all[index].folder.clone() else { return Ok(()) };
+        let folder = run.as_ref().map_or(Ok(before.clone()), |run| run.keep(&args.common.run.output, ""))?;
+        output::save(&mut summary.findings, index, folder, &scenario, shrunk_from, reproduction)?;
+        if args.keep_going {
+            output::report(&summary.findings.all[index])?;
+        }
+        page::write(summary, false)?;
+        if run.is_some()
+            && let Err(error) = std::fs::remove_dir_all(&before)
+        {
+            progress.remark(&format!("warning: cannot remove {}: {error}", before.display()));
+        }
+        Ok(())
+    }
+}
