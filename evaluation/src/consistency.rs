@@ -32,7 +32,7 @@
 //! other tools.
 
 pub use evaluation_consistency::{
-    Analysis, Anomaly, CheckError, Dependency, Edge, Event, History, HistoryError, Operation, ReadError,
+    Analysis, Anomaly, CheckError, Dependency, Diagnosis, LostWrite, Edge, Event, History, HistoryError, Operation, ReadError,
     Type, UnknownName, Validity, Writer, read,
 };
 

@@ -1,4 +1,4 @@
-//! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O, but
+//! Computes what a run shows: its checks, figures, failovers, the causes of long waits, limits and the verdict. No I/O, but
 //! for the temporary files of a long run.
 
 pub mod absences;

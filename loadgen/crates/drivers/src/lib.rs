@@ -1,4 +1,4 @@
-//! The `process` driver, and what all drivers share.
+//! The driver `process`, the drivers for containers in [`docker`], and what they share.
 
 pub mod clock;
 pub mod disks;

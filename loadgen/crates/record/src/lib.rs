@@ -1,5 +1,5 @@
 //! The run directory: everything that a run records, as types. `loadgen` writes it, and `evaluation` reads nothing
-//! else.
+//! else. [`read`] opens a whole directory.
 //!
 //! Times are nanoseconds on the load generator's monotonic clock since the start of the first stage. They are negative
 //! before, while users register.

@@ -91,9 +91,10 @@ fn no_other_crate_decides_a_limit() {
 /// Experiments and comparisons add up the verdicts of their runs. `check` passes on the result of a checker.
 #[test]
 fn no_other_crate_decides_the_verdict_of_a_run_or_a_hunt() {
-    let allowed = [JUDGE, "evaluation/crates/search/", "evaluation/src/check.rs"];
     let made = ["Verdict::of(", " = Verdict::", "=> Verdict::", "=> (Verdict::", "verdict: Verdict::"];
-    assert_eq!(outside(&allowed, &made), [""; 0]);
+    let mut found = outside(&[JUDGE, "evaluation/src/check.rs"], &made);
+    found.retain(|place| !place.starts_with("evaluation/crates/search/") || place.contains("/hunt/"));
+    assert_eq!(found, [""; 0]);
 }
 
 #[test]

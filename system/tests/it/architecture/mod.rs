@@ -76,7 +76,7 @@ fn only_one_crate_knows_openraft() {
 fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
     for (name, used, unknown) in [
         ("loadgen-record", "loadgen-scenario", "loadgen-drivers"),
-        ("loadgen-workload", "loadgen-systems", "loadgen-drivers"),
+        ("loadgen-workload", "loadgen-client", "loadgen-drivers"),
         ("evaluation-report", "loadgen-record", "loadgen-drivers"),
         ("evaluation-report", "loadgen-record", "loadgen-workload"),
         ("evaluation", "loadgen-drivers", "veil-page"),
@@ -89,7 +89,7 @@ fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
 
 #[test]
 fn the_general_crates_of_the_platform_do_not_know_the_photo_system() {
-    for name in ["scenario", "cluster", "drivers", "docker", "client"] {
+    for name in ["scenario", "cluster", "drivers", "client"] {
         let mut of_veil = dependencies_of(&format!("loadgen-{name}"));
         of_veil.retain(|used| used.contains("veil") || used == "stego");
         assert_eq!(Vec::from_iter(of_veil), ["veil-env", "veil-types"], "loadgen-{name}");
