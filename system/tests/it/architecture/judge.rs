@@ -17,18 +17,16 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     files.filter(|(path, _)| path.extension().is_some_and(|extension| extension == "rs")).collect()
 }
 
-/// The lines of the test platform with their places, without comments and tests, and without what reads the runs of earlier
-/// releases.
+/// The lines of the test platform with their places, without comments, tests, and the migration of stored runs.
 fn platform() -> Vec<(String, String)> {
-    const LEFT_OUT: [&str; 8] = [
+    const LEFT_OUT: [&str; 7] = [
         "/tests",
         "_tests.rs",
         "/verdicts.rs",
         "/long_runs.rs",
         "/calibration/",
         "/synthetic/",
-        "/released/",
-        "/legacy.rs",
+        "/migrate.rs",
     ];
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let folders = crates()

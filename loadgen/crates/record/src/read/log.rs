@@ -88,10 +88,10 @@ fn read_tail(folder: &Path, way: &Path) -> io::Result<LogTail> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use evaluation_synthetic as synthetic;
+    use crate::read::copied;
 
     fn logs_of(folder: &Path, path: &str) -> NodeLog {
-        let mut manifest = synthetic::manifest();
+        let mut manifest: Manifest = copied(evaluation_synthetic::manifest());
         manifest.nodes[1].log = Some(path.to_owned());
         let mut logs = read_all(folder, &manifest);
         assert_eq!(logs.len(), 1, "only the node that has a log");

@@ -514,3 +514,9 @@ pub fn load_scenario(path: &Path) -> Result<(Scenario, String), RunDirectoryErro
     let scenario = Scenario::parse(&text, &name).map_err(|e| RunDirectoryError::Scenario(e.to_string()))?;
     Ok((scenario, text))
 }
+
+/// Copies a made-up value. `evaluation-synthetic` uses this crate as a library, so unit tests see its types as foreign.
+#[cfg(test)]
+fn copied<T: serde::de::DeserializeOwned>(value: impl serde::Serialize) -> T {
+    serde_json::from_value(serde_json::to_value(value).unwrap()).unwrap()
+}

@@ -158,12 +158,16 @@ fn seconds(time: &str, began: SystemTime) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use evaluation_synthetic::{self as synthetic, fault_event};
+    use crate::read::copied;
+
+    fn fault_event(kind: EventKind, fault: usize, node: u64, at_s: f64) -> Event {
+        copied(evaluation_synthetic::fault_event(copied(kind), fault, node, at_s))
+    }
 
     #[test]
     fn lines_around_a_fault_and_its_healing_are_kept_in_order_of_time() {
         let folder = tempfile::tempdir().unwrap();
-        let mut manifest = synthetic::manifest();
+        let mut manifest: Manifest = copied(evaluation_synthetic::manifest());
         manifest.load_began = Some("2026-11-21T01:55:40.250Z".into());
         let log = |id: usize, text: &str| {
             let path = format!("nodes/n{id}/log.txt");
@@ -192,7 +196,7 @@ mod tests {
     #[test]
     fn of_an_endless_log_only_some_is_kept() {
         let folder = tempfile::tempdir().unwrap();
-        let mut manifest = synthetic::manifest();
+        let mut manifest: Manifest = copied(evaluation_synthetic::manifest());
         let line = format!("2026-11-21T01:55:50.300000Z  INFO {}\n", "x".repeat(1000));
         std::fs::write(folder.path().join("log.txt"), line.repeat(MAX_LINES + 10)).unwrap();
         manifest.nodes[0].log = Some("log.txt".into());
@@ -203,7 +207,7 @@ mod tests {
     #[test]
     fn a_rare_line_is_found_by_its_arrival_whatever_its_own_clock_says() {
         let folder = tempfile::tempdir().unwrap();
-        let mut manifest = synthetic::manifest();
+        let mut manifest: Manifest = copied(evaluation_synthetic::manifest());
         manifest.load_began = Some("2026-11-21T01:55:40Z".into());
         manifest.nodes[0].log = Some("log.txt".into());
         let rare = "1999-01-01T00:00:00Z lease dropped";
