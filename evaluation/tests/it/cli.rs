@@ -74,7 +74,6 @@ fn write_run(root: &Path, driver: &str) -> PathBuf {
         stood_still_s: None,
         clock_error_s: None,
         cluster_bytes: None,
-        rules: Some(Manifest::RULES),
         interruptions: Vec::new(),
         load_began: None,
     };

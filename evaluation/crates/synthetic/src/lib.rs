@@ -162,7 +162,6 @@ pub fn manifest() -> Manifest {
         stood_still_s: None,
         clock_error_s: None,
         cluster_bytes: None,
-        rules: Some(Manifest::RULES),
         interruptions: Vec::new(),
         history: None,
         load_began: Some("2026-11-21T01:55:40.250Z".into()),

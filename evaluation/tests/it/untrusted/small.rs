@@ -109,7 +109,6 @@ pub fn manifest() -> Manifest {
         stood_still_s: None,
         clock_error_s: None,
         cluster_bytes: None,
-        rules: Some(Manifest::RULES),
         interruptions: Vec::new(),
         load_began: Some("2026-11-21T01:55:38.000Z".into()),
     }

@@ -92,9 +92,6 @@ pub struct Manifest {
     /// The number of load generators. Runs that did not record it had one.
     #[serde(default = "one")]
     pub generators: u32,
-    /// Always 4. Only programs up to 0.1.6 read it, which then judge the run by their newest rules.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rules: Option<u32>,
     /// The reasons in `interrupted` as data, the likely cause first: the first of each cause and member. Left out if there
     /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -140,9 +137,6 @@ pub struct NodeManifest {
 impl Manifest {
     /// The driver of an existing cluster.
     pub const EXISTING: &str = "existing";
-    /// The value of `rules` in a new run.
-    pub const RULES: u32 = 4;
-
     /// Writes the manifest, without secrets. Thousands of faults may have failed for the same reason, so only the first
     /// interruption of each cause and member is kept.
     ///

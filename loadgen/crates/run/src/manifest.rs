@@ -68,7 +68,6 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime,
         first_request_s: None,
         stood_still_s: None,
         clock_error_s: None,
-        rules: Some(Manifest::RULES),
         interruptions: Vec::new(),
     }
 }

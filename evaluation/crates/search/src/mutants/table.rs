@@ -145,7 +145,7 @@ pub(super) fn csv(rows: &[Row]) -> String {
             Fate::Noticed { findings } => ("noticed", findings.as_slice()),
             Fate::Survived => ("survived", [].as_slice()),
             Fate::Inconclusive { .. } => ("inconclusive", [].as_slice()),
-            // Scripts read this value, so it keeps its released spelling.
+            // The manual shows this value.
             Fate::NotRun { .. } => ("not played", [].as_slice()),
         };
         let mut write = |witness: &str, by: &str, violations: &str, example: &str| {
