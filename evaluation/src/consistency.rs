@@ -32,8 +32,8 @@
 //! other tools.
 
 pub use evaluation_consistency::{
-    Analysis, Anomaly, CheckError, Dependency, Diagnosis, LostWrite, Edge, Event, History, HistoryError, Operation, ReadError,
-    Type, UnknownName, Validity, Writer, read,
+    Analysis, Anomaly, CheckError, Dependency, Diagnosis, Edge, Event, History, HistoryError, LostWrite,
+    Operation, ReadError, Type, UnknownName, Validity, Writer, read,
 };
 
 /// Models, isolation levels and options, and the function that applies them.

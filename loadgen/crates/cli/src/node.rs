@@ -77,7 +77,7 @@ fn serve(args: &NodeArgs) -> anyhow::Result<()> {
     Ok(veil_node::run(&args.config, None, std::time::Duration::ZERO, &|_| None, &|addresses| {
         if let Err(unprinted) = console::print(&format!("{addresses}\n")) {
             // The node serves even if its address cannot be printed.
-            veil_env::warn!("{unprinted}; listening: {addresses}");
+            tracing::warn!("{unprinted}; listening: {addresses}");
         }
     })?)
 }

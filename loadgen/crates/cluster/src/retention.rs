@@ -119,13 +119,13 @@ struct Folder {
 impl Folder {
     fn keep(self) {
         if let Some(path) = self.temporary.map(TempDir::keep) {
-            veil_env::warn!(path = %path.display(), "the data is kept outside the run directory");
+            tracing::warn!(path = %path.display(), "the data is kept outside the run directory");
         }
     }
 
     fn remove(self) {
         if let Err(error) = remove_folder(&self.data) {
-            veil_env::warn!(%error, path = %self.data.display(), "data folder left behind");
+            tracing::warn!(%error, path = %self.data.display(), "data folder left behind");
         }
     }
 }

@@ -71,7 +71,7 @@ impl WorkFolder {
 impl Drop for WorkFolder {
     fn drop(&mut self) {
         if let Err(error) = remove_folder(&self.path) {
-            veil_env::warn!(%error, path = %self.path.display(), "the files of the nodes are left behind");
+            tracing::warn!(%error, path = %self.path.display(), "the files of the nodes are left behind");
         }
         // It may have been killed.
         let _ = self.guard.kill().and_then(|()| self.guard.wait());

@@ -86,7 +86,7 @@ impl Photos {
             photos.push(Photo::new(name, bytes));
         }
         if let Some(first) = skipped.first() {
-            veil_env::warn!(
+            tracing::warn!(
                 "files that are neither PNG nor JPEG are skipped: {}, such as {}",
                 skipped.len(),
                 first.display()

@@ -33,7 +33,7 @@ impl Photo {
     pub fn thumbnail(&self) -> Option<&Bytes> {
         let make = || {
             let made = thumbnail(&self.bytes);
-            made.inspect_err(|error| veil_env::warn!(photo = %self.name, %error, "no thumbnail")).ok()
+            made.inspect_err(|error| tracing::warn!(photo = %self.name, %error, "no thumbnail")).ok()
         };
         self.thumbnail.get_or_init(|| make().map(Bytes::from)).as_ref()
     }

@@ -19,7 +19,7 @@ pub(crate) async fn flush(folder: &std::path::Path) {
     let Ok(folder) = std::fs::File::open(folder) else { return };
     let flushing = tokio::task::spawn_blocking(move || rustix::fs::syncfs(folder));
     if tokio::time::timeout(FLUSH_TIMEOUT, flushing).await.is_err() {
-        veil_env::warn!("the disk is busy, which may slow the nodes down");
+        tracing::warn!("the disk is busy, which may slow the nodes down");
     }
 }
 

@@ -44,7 +44,7 @@ impl Probe {
         let probe = Self::default();
         let spawn = |name: &str, work: Box<dyn FnOnce(Sink) -> io::Result<()> + Send>| {
             let (sink, what) = (Sink { samples: Arc::downgrade(&probe.0), start }, name.to_owned());
-            let warn = move |error: io::Error| veil_env::warn!(%error, "{what} does not measure the machine");
+            let warn = move |error: io::Error| tracing::warn!(%error, "{what} does not measure the machine");
             let failed = warn.clone();
             let thread = thread::Builder::new().name(name.to_owned());
             if let Err(error) = thread.spawn(move || work(sink).unwrap_or_else(failed)) {

@@ -17,7 +17,7 @@ pub(crate) async fn ask(client: &Client, ids: &BTreeMap<String, NodeId>) -> Vec<
         let node = ids.get(address).copied().unwrap_or_default();
         match client.node(address).write_stages(TIMEOUT).await {
             Ok(times) => samples.extend(times.into_iter().map(|times| sample(node, times))),
-            Err(error) => veil_env::warn!(node, %error, "the node reports no write latency by stage"),
+            Err(error) => tracing::warn!(node, %error, "the node reports no write latency by stage"),
         }
     }
     samples

@@ -74,7 +74,7 @@ impl Drop for ClusterKey {
         }
         match fs::remove_dir_all(&self.folder) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                veil_env::warn!(%error, path = %self.folder.display(), "the cluster's key is left behind");
+                tracing::warn!(%error, path = %self.folder.display(), "the cluster's key is left behind");
             }
             _ => {}
         }

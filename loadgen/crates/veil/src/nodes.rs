@@ -166,7 +166,7 @@ impl Blueprint for VeilNodes {
             if let Some(database) = self.database.as_ref().filter(|_| !self.options.keep_data)
                 && let Err(error) = database.remove().await
             {
-                veil_env::warn!(%error, "the database of this run was left behind");
+                tracing::warn!(%error, "the database of this run was left behind");
             }
         })
     }

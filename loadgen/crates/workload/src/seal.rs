@@ -135,7 +135,7 @@ async fn hand_over(
     let owner = owner.clone();
     let putting = executor::spawn_blocking(move || libraries.put(&owner, image, &png, photo.thumbnail()));
     let put = putting.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
-    put.inspect_err(|error| veil_env::warn!(%image, %error, "cannot be served to others")).ok()
+    put.inspect_err(|error| tracing::warn!(%image, %error, "cannot be served to others")).ok()
 }
 
 /// Reads the sealed file, on another thread than those that send operations. Also returns whether it belongs to this

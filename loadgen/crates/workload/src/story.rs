@@ -228,7 +228,7 @@ impl Tale {
             // The history does not contain logins. If one is refused, so are the next steps, and a check reports that.
             // After any other error, they would be refused rightly, and the check would accuse a correct system.
             if let Err(error) = state.log_in(&user, client, deadline).await {
-                veil_env::warn!(%user, %error, "not logged in");
+                tracing::warn!(%user, %error, "not logged in");
                 self.is_abandoned = !matches!(error, ClientError::Refused(_) | ClientError::NotProven);
             }
         }

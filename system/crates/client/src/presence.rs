@@ -119,11 +119,11 @@ impl Client {
                     Ok((true, interval)) => break interval,
                     Ok((false, _)) => {}
                     Err(ClientError::Refused(refusal)) => {
-                        veil_env::warn!(%refusal, "no longer online");
+                        tracing::warn!(%refusal, "no longer online");
                         return;
                     }
                     Err(error) => {
-                        veil_env::debug!(%error, "cannot announce that this peer is online");
+                        tracing::debug!(%error, "cannot announce that this peer is online");
                         sleep(PAUSE).await;
                     }
                 }

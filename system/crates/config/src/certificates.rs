@@ -97,11 +97,11 @@ impl TlsFiles {
                     match taken {
                         Ok(true) => {
                             warned = false;
-                            veil_env::warn!(certificate = %files.certificate.display(), "new certificate in use");
+                            tracing::warn!(certificate = %files.certificate.display(), "new certificate in use");
                         }
                         Ok(false) => {}
                         Err(error) => {
-                            veil_env::warn!(%error, "certificate not taken; the earlier one is in use");
+                            tracing::warn!(%error, "certificate not taken; the earlier one is in use");
                         }
                     }
                     seen = Some(pair);
@@ -109,7 +109,7 @@ impl TlsFiles {
                 Ok(Err(error)) => {
                     // Log each problem once.
                     if seen.take().is_some() {
-                        veil_env::warn!(%error, "certificate not read; the earlier one is in use");
+                        tracing::warn!(%error, "certificate not read; the earlier one is in use");
                     }
                 }
                 Err(_) => {}
@@ -117,7 +117,7 @@ impl TlsFiles {
             let later = now() + SOON;
             if !warned && let Err(error) = tls.shown().check_node(tls.authority(), later) {
                 warned = true;
-                veil_env::warn!(%error, within = ?SOON, "renew this node's certificate: `veil cluster renew`");
+                tracing::warn!(%error, within = ?SOON, "renew this node's certificate: `veil cluster renew`");
             }
             let _ = tokio::time::timeout(LOOK, told.notified()).await;
         }

@@ -10,7 +10,6 @@ pub mod disk;
 mod entropy;
 pub mod executor;
 pub mod files;
-pub mod log;
 pub mod network;
 pub mod os_error;
 pub mod priority;

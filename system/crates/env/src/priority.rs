@@ -13,6 +13,6 @@ pub fn step_back() {
     }
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
-        crate::debug!(%error, "cannot lower the priority of a thread");
+        tracing::debug!(%error, "cannot lower the priority of a thread");
     }
 }

@@ -37,7 +37,7 @@ impl Process {
         if executor::is_simulated() {
             return Self(None);
         }
-        let system = System::new().inspect_err(|error| crate::warn!(%error, "no process metrics")).ok();
+        let system = System::new().inspect_err(|error| tracing::warn!(%error, "no process metrics")).ok();
         let measured = system.zip(sysinfo::get_current_pid().ok());
         Self(measured.map(|(system, pid)| (system, pid, Container::default())))
     }
@@ -73,7 +73,7 @@ fn used_memory(system: &System) -> f32 {
 pub fn use_small_pages() {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
-        crate::debug!(%error, "cannot turn off huge pages");
+        tracing::debug!(%error, "cannot turn off huge pages");
     }
 }
 

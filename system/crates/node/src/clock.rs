@@ -44,7 +44,7 @@ pub(crate) async fn watch(consensus: Arc<dyn ReplicatedLog>, alarms: Alarms) {
         if matches!(judgement, Judgement::Wrong { .. }) && consensus.leads() {
             // If no node can take over now, try again at the next check.
             if let Err(error) = consensus.transfer(None).await {
-                veil_env::debug!(%error, "the leadership cannot be transferred");
+                tracing::debug!(%error, "the leadership cannot be transferred");
             }
         }
     }

@@ -171,7 +171,7 @@ impl ClusterVersion {
                 && let Err(obstacle) = self.allowed(&self.consensus.members()).await
             {
                 has_warned = true;
-                veil_env::warn!("{obstacle}");
+                tracing::warn!("{obstacle}");
             }
             pause = match timeout(pause, leadership.changed()).await {
                 Ok(Ok(())) => PAUSE_MIN,
@@ -232,7 +232,7 @@ impl ClusterVersion {
             let proposed =
                 self.consensus.propose(request, Actor::Node, RaiseClusterVersion { to }.into()).await;
             proposed.map_err(not_taken)?.map_err(refused)?;
-            veil_env::info!(
+            tracing::info!(
                 "the cluster version is {to} now: programs that do not support it cannot be members any more"
             );
         }

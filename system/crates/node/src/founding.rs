@@ -66,7 +66,7 @@ fn write(path: &Path) -> Result<(), FileError> {
 pub(crate) async fn record_once_led(config: NodeConfig, log: Arc<dyn ReplicatedLog>) {
     let is_led = log.leadership().wait_for(|now| now.leader.is_some()).await.is_ok();
     if is_led && let Err(error) = record_founding(&config) {
-        veil_env::warn!(
+        tracing::warn!(
             "cannot record that the cluster is founded: {}. Make that folder writable, or set `bootstrap = false`",
             with_causes(&error)
         );

@@ -343,7 +343,7 @@ impl Node {
         self.consensus.hand_over().await;
         let unanswered = self.in_flight.end(ANSWER_TIMEOUT).await;
         if unanswered > 0 {
-            veil_env::warn!(unanswered, "stopping with requests still in flight");
+            tracing::warn!(unanswered, "stopping with requests still in flight");
         }
         tokio::time::sleep(FAREWELL).await;
         end(&mut self.tasks).await;

@@ -63,7 +63,7 @@ impl Log {
                     match founding {
                         Founding::After(listening) if listening.is_zero() => {}
                         Founding::After(listening) => tokio::time::sleep(listening).await,
-                        Founding::Done(record) => veil_env::warn!(
+                        Founding::Done(record) => tracing::warn!(
                             "the data folder is empty, and {} says that the cluster was founded before: this node waits \
                              until it is added again. If the whole cluster is lost, restore a backup, or delete that file to \
                              found an empty one",

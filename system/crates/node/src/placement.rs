@@ -49,14 +49,9 @@ pub(crate) async fn watch(id: NodeId, consensus: Arc<dyn ReplicatedLog>, nodes: 
             let better = better_placed(id, &distances, |voter| !led.contains_key(&voter));
             if let Some(to) = streak.confirm(&better) {
                 let [from_here, from_there] = [id, to].map(|voter| distances[&voter]);
-                veil_env::info!(
-                    to,
-                    ?from_here,
-                    ?from_there,
-                    "a node that is nearer to a majority takes over"
-                );
+                tracing::info!(to, ?from_here, ?from_there, "a node that is nearer to a majority takes over");
                 if let Err(error) = consensus.transfer(Some(to)).await {
-                    veil_env::warn!(%error, "the leadership cannot be transferred");
+                    tracing::warn!(%error, "the leadership cannot be transferred");
                 }
                 // If it has failed, another voter gets the next turn.
                 led.insert(to, Instant::now());

@@ -74,7 +74,7 @@ async fn work(queue: Receiver<Job>) {
                 executor::catch_up().await;
                 report();
             }
-            Err(_) => veil_env::error!("a task panicked"),
+            Err(_) => tracing::error!("a task panicked"),
         }
     }
 }

@@ -158,12 +158,12 @@ pub fn run(
         let node = Node::start_all(config.clone(), environment, held_at, founding, client_runtimes).await?;
         executor::spawn(record_once_led(config.clone(), node.consensus.clone()));
         let listening = Listening { member: node.member(), http: node.http() };
-        veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
+        tracing::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
         if let Some(wanted) = published(config.id)
             && let Some(own) = node.consensus.members().iter().find(|own| own.id == config.id && own.client != wanted)
         {
-            veil_env::warn!(
+            tracing::warn!(
                 "clients are still sent to {}, not to {wanted}: to change that, back the cluster up and restore it",
                 own.client
             );
@@ -208,13 +208,13 @@ async fn keep_keys(node: &Node, config: &NodeConfig, told: &Notify) {
         match taken {
             Ok(changed) => {
                 if changed {
-                    veil_env::warn!("the new key-encryption keys are in use");
+                    tracing::warn!("the new key-encryption keys are in use");
                 }
                 complaint.clear();
             }
             Err(reason) if reason == complaint => {}
             Err(reason) => {
-                veil_env::warn!("{}: {reason}; the old keys stay in use", shown(&config.cluster_key));
+                tracing::warn!("{}: {reason}; the old keys stay in use", shown(&config.cluster_key));
                 complaint = reason;
             }
         }

@@ -58,7 +58,7 @@ pub async fn members_of<'a>(
                 Ok(page) => members.extend(page.into_iter().map(|(member, _)| member)),
                 // The user is no longer a member, or the group has ended. The others still count.
                 Err(ClientError::Refused(refusal)) if refusal != Refusal::NoSession => {
-                    veil_env::debug!("the members of group {group} are not known: {refusal}");
+                    tracing::debug!("the members of group {group} are not known: {refusal}");
                     continue 'groups;
                 }
                 Err(error) => return Err(error),

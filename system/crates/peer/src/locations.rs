@@ -74,7 +74,7 @@ impl Locations {
                 Refusal::UnknownImage { .. } | Refusal::NotOwner { .. },
             ))) => {}
             Err(error) => {
-                veil_env::debug!("image {image} is not opened: {}", with_causes(&error));
+                tracing::debug!("image {image} is not opened: {}", with_causes(&error));
                 self.unknown.push(image);
             }
         }

@@ -29,7 +29,7 @@ impl Notices {
             | EventKindMask::MODIFY_NAME;
         let config = Config::default().with_event_kinds(kinds);
         let watcher = RecommendedWatcher::new(move |_: notify::Result<Event>| notice.notify_one(), config);
-        let watcher = watcher.map_err(|error| veil_env::debug!("new files are noticed later: {error}"));
+        let watcher = watcher.map_err(|error| tracing::debug!("new files are noticed later: {error}"));
         let mut notices = Self { folder: folder.to_owned(), watcher: watcher.ok(), arrived };
         notices.renew();
         notices
@@ -40,7 +40,7 @@ impl Notices {
         if let Some(watcher) = &mut self.watcher
             && let Err(error) = watcher.watch(&self.folder, RecursiveMode::NonRecursive)
         {
-            veil_env::debug!("new files are noticed later: {error}");
+            tracing::debug!("new files are noticed later: {error}");
         }
     }
 

@@ -307,7 +307,7 @@ async fn stay_online(
             match client.go_online(now.0.clone(), now.1.clone()).await {
                 Ok(begun) => break (online.insert(begun), now),
                 Err(error @ (ClientError::Refused(_) | ClientError::Presence(_))) => return error,
-                Err(error) => veil_env::debug!("not online yet: {error}"),
+                Err(error) => tracing::debug!("not online yet: {error}"),
             }
         }
         sleep(RETRY).await;

@@ -51,7 +51,7 @@ async fn until_rolled_back(me: &LoggedIn) {
         match me.check_history().await {
             Ok(true) => return,
             Ok(false) => {}
-            Err(error) => veil_env::debug!("no checkpoint is taken: {}", with_causes(&error)),
+            Err(error) => tracing::debug!("no checkpoint is taken: {}", with_causes(&error)),
         }
         sleep(POLL).await;
         while me.journal().last_change() == changed && begun.elapsed() < RENEW {
@@ -68,7 +68,7 @@ async fn keep_renewing(mut me: LoggedIn) -> Infallible {
             Ok(()) => RENEW,
             // The disk may be full. There are days left to try it again.
             Err(error) => {
-                veil_env::warn!("the new key or the renewed session is not stored: {}", with_causes(&error));
+                tracing::warn!("the new key or the renewed session is not stored: {}", with_causes(&error));
                 RENEW_AFTER_ERROR
             }
         };
@@ -102,7 +102,7 @@ pub async fn next(
                 if saw_outage && refused_at.get_or_insert_with(Instant::now).elapsed() < MAX_REFUSED =>
             {
                 if is_first {
-                    veil_env::warn!(
+                    tracing::warn!(
                         "the cluster does not accept this device's key, and is asked again. If it was restored, start Veil on \
                          an older device of yours. If this device is locked out, pair it again"
                     );
@@ -111,7 +111,7 @@ pub async fn next(
             Err(UserError::NotLoggedIn { .. } | UserError::Client(ClientError::NotProven)) => {
                 return Err(PeerError::LoggedOut { user: me.user });
             }
-            Err(UserError::Client(error)) => veil_env::debug!("not logged in yet: {error}"),
+            Err(UserError::Client(error)) => tracing::debug!("not logged in yet: {error}"),
             Err(error) => return Err(error.into()),
         }
         sleep(pause).await;

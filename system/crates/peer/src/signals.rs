@@ -82,7 +82,7 @@ impl Signals<'_> {
                     signals.into_iter().for_each(|signal| self.handle(signal, &mut dialling));
                 }
                 Err(error) => {
-                    veil_env::debug!("no signals from other peers: {error}");
+                    tracing::debug!("no signals from other peers: {error}");
                     sleep(PAUSE).await;
                 }
             }
@@ -100,7 +100,7 @@ impl Signals<'_> {
                 dialling.spawn(async move {
                     match callback::dial(&*network, &addresses, id).await {
                         Ok(connection) => drop(connected.send(connection).await),
-                        Err(error) => veil_env::debug!("cannot call back {addresses}: {error}"),
+                        Err(error) => tracing::debug!("cannot call back {addresses}: {error}"),
                     }
                 });
             }

@@ -186,7 +186,7 @@ pub async fn load_directory(
     let (taken_ms, registration) = (backup.taken_ms, backup.registration);
     let (notices, requests) = backup.fit_limits();
     if notices + requests > 0 {
-        veil_env::warn!(
+        tracing::warn!(
             "{notices} notices and {requests} requests for views exceed the limits, and are left out"
         );
     }

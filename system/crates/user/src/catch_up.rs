@@ -460,7 +460,7 @@ impl LoggedIn {
             self.journal().record(Noted::Sealed(image, viewers));
         }
         if let Err(error) = self.fetch_receipts(&[image], RECEIPT.min(self.timeout)).await {
-            veil_env::warn!("image {image} has no receipt until your peer runs: {}", with_causes(&error));
+            tracing::warn!("image {image} has no receipt until your peer runs: {}", with_causes(&error));
         }
     }
 

@@ -89,7 +89,7 @@ impl LoggedIn {
         if copies != before
             && let Err(error) = self.store_copies(&copies)
         {
-            veil_env::debug!("cannot save who has copies: {error}");
+            tracing::debug!("cannot save who has copies: {error}");
         }
         Ok(copies)
     }

@@ -54,7 +54,7 @@ impl LoggedIn {
                         &self.deleted_file(image),
                         &Undelete { owner: owner(), record, receipt, since_ms: None },
                     )
-                    .inspect_err(|error| veil_env::debug!("{}", with_causes(error)))
+                    .inspect_err(|error| tracing::debug!("{}", with_causes(error)))
                     .is_ok()
                 });
                 unprepared.extend((!is_stored).then_some(image));

@@ -167,7 +167,7 @@ impl Journal {
     /// Appends a change that the cluster has made.
     pub(crate) fn record(&self, change: Noted) {
         if let Err(error) = self.append(&Entry { at_ms: system_clock()(), change }) {
-            veil_env::warn!("this change would not be repeated after a restore: {}", with_causes(&error));
+            tracing::warn!("this change would not be repeated after a restore: {}", with_causes(&error));
         }
     }
 

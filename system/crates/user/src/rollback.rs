@@ -58,14 +58,14 @@ impl LoggedIn {
                 Box::pin(self.catch_up())
                     .await?
                     .iter()
-                    .for_each(|line| veil_env::warn!("{}", veil_types::one_line(line)));
+                    .for_each(|line| tracing::warn!("{}", veil_types::one_line(line)));
             }
             Ok(())
         };
         match checked.await {
             Err(UserError::Client(error)) if !error.needs_upgrade() => return Err(error),
             Err(error) => {
-                veil_env::warn!("cannot check for changes lost in a restore: {}", with_causes(&error));
+                tracing::warn!("cannot check for changes lost in a restore: {}", with_causes(&error));
             }
             Ok(()) => {}
         }

@@ -90,7 +90,7 @@ impl Alarms {
         let mut active = self.0.lock();
         match active.entry(alarm) {
             Entry::Vacant(entry) => {
-                veil_env::warn!(alarm = alarm.name(), "{reason}");
+                tracing::warn!(alarm = alarm.name(), "{reason}");
                 entry.insert(reason);
             }
             Entry::Occupied(mut entry) => *entry.get_mut() = reason,
@@ -100,7 +100,7 @@ impl Alarms {
     /// Ends an alarm if it is active.
     pub fn clear(&self, alarm: Alarm) {
         if self.0.lock().remove(&alarm).is_some() {
-            veil_env::warn!(alarm = alarm.name(), "the alarm is over");
+            tracing::warn!(alarm = alarm.name(), "the alarm is over");
         }
     }
 

@@ -269,7 +269,7 @@ where
 
     /// Closes a dead connection for all clones. Its requests fail with [`CallError::Lost`].
     pub(crate) fn abort(&self) {
-        veil_env::debug!(address = %self.address, "dead connection closed");
+        tracing::debug!(address = %self.address, "dead connection closed");
         self.tasks.iter().for_each(AbortHandle::abort);
         self.waiting.lock().take();
     }
@@ -368,7 +368,7 @@ async fn read_answers<A: DeserializeOwned>(
                 }
             }
             Err(error) => {
-                veil_env::warn!(%error, "answer not understood, connection dropped");
+                tracing::warn!(%error, "answer not understood, connection dropped");
                 break;
             }
         }

@@ -206,7 +206,7 @@ pub async fn accept<F, E>(
             Ok(accepted) => accepted,
             Err(error) => {
                 // The usual reason is a lack of file descriptors. Existing connections continue.
-                veil_env::warn!(%error, "cannot accept a connection");
+                tracing::warn!(%error, "cannot accept a connection");
                 sleep(Duration::from_millis(50)).await;
                 continue;
             }
@@ -214,7 +214,7 @@ pub async fn accept<F, E>(
         let serving = serve_one(opening, &from, connections.begin(Origin::of(&from)));
         served.spawn(async move {
             if let Err(error) = serving.await {
-                veil_env::debug!(%from, %error, "connection ended");
+                tracing::debug!(%from, %error, "connection ended");
             }
         });
     }

@@ -106,7 +106,7 @@ pub async fn lead_to(
     };
     if let Ending::Silent(mute) = ending {
         if let Err(error) = mute(caller.as_fd()).and(mute(callee.as_fd())) {
-            veil_env::warn!(%error, "a dropped connection still answers TCP keepalives");
+            tracing::warn!(%error, "a dropped connection still answers TCP keepalives");
         }
         connection.discard(&mut caller, &mut callee).await;
     }

@@ -65,7 +65,7 @@ impl Inside {
         let reports = output.filter_map(move |piece| {
             let report = match piece {
                 Ok(LogOutput::StdErr { message }) => {
-                    veil_env::warn!(generator = speaker, said = %String::from_utf8_lossy(&message).trim_end());
+                    tracing::warn!(generator = speaker, said = %String::from_utf8_lossy(&message).trim_end());
                     None
                 }
                 Ok(piece) => Some(Ok(piece.into_bytes())),

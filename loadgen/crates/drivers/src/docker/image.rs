@@ -132,7 +132,7 @@ impl Executable {
         let Self { path, bytes, libraries } = self;
         // Line tables make up two thirds of the file. Without binutils, the image is larger but still works.
         let bytes = stripped(&path).unwrap_or_else(|error| {
-            veil_env::warn!(%error, "strip has failed: the image keeps its debug information");
+            tracing::warn!(%error, "strip has failed: the image keeps its debug information");
             bytes
         });
         let packed = || {

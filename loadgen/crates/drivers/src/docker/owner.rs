@@ -157,7 +157,7 @@ async fn remove(
     }
     // Another run may clean up at the same time, or a volume may be in use.
     for error in removed.iter().filter_map(|removed| removed.as_ref().err()) {
-        veil_env::warn!(%error, "cannot remove what an earlier run has left");
+        tracing::warn!(%error, "cannot remove what an earlier run has left");
     }
     let swept = removed.iter().filter(|removed| removed.is_ok()).count();
     Ok(swept)

@@ -89,7 +89,7 @@ impl Resources {
         }
         let swept: usize = try_join_all(engines.iter().map(owner::sweep)).await?.into_iter().sum();
         if swept > 0 {
-            veil_env::info!(swept, "removed what an earlier run had left");
+            tracing::info!(swept, "removed what an earlier run had left");
         }
         let mut this = Self {
             options,
@@ -218,7 +218,7 @@ impl Resources {
         }
         let remove = || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime.block_on(self.remove()),
-            Err(error) => veil_env::warn!(%error, "containers are left"),
+            Err(error) => tracing::warn!(%error, "containers are left"),
         };
         let _ = std::thread::scope(|scope| scope.spawn(remove).join());
     }
@@ -227,7 +227,7 @@ impl Resources {
     async fn answers(&self, engine: &Engine, container: &str) -> bool {
         let answers = !self.is_remote() || engine.is_there().await;
         if !answers {
-            veil_env::warn!(container, "its engine does not answer: its log and its files are lost");
+            tracing::warn!(container, "its engine does not answer: its log and its files are lost");
         }
         answers
     }
@@ -280,6 +280,6 @@ impl Drop for Resources {
 
 fn log_failure<T>(result: Result<T, DriverError>) {
     if let Err(error) = result {
-        veil_env::warn!(%error, "the containers were not fully cleaned up");
+        tracing::warn!(%error, "the containers were not fully cleaned up");
     }
 }

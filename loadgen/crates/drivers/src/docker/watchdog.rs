@@ -63,7 +63,7 @@ impl Watchdog {
         if started.is_err()
             && let Err(error) = engine.remove_container(&name(run)).await
         {
-            veil_env::warn!(%error, "a watchdog is left");
+            tracing::warn!(%error, "a watchdog is left");
         }
         started
     }
@@ -136,7 +136,7 @@ impl Watchdog {
                     input.flush().await
                 };
                 if let Err(error) = beat.await {
-                    veil_env::warn!(watchdog = name, %error, "a watchdog is gone");
+                    tracing::warn!(watchdog = name, %error, "a watchdog is gone");
                     return;
                 }
             }

@@ -177,7 +177,7 @@ impl Drop for Folders {
             let (mask, files) = (Mask::of(&self.record), self.record.join(FILES));
             let is_moved = mask.is_empty() && fs::rename(&self.dir, &files).is_ok();
             if !is_moved && let Err(error) = mask.copy(&self.dir, &files) {
-                veil_env::warn!(%error, path = %files.display(), "the files of the node are not all kept");
+                tracing::warn!(%error, path = %files.display(), "the files of the node are not all kept");
             }
         }
         let inside = self.record.join(DATA);

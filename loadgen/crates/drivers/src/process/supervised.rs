@@ -138,7 +138,7 @@ impl Supervised {
     pub(super) async fn end(&self) {
         let Some(mut running) = self.child.lock().await.take() else { return };
         if let Err(error) = running.kill().await {
-            veil_env::warn!(node = self.id, %error, "a process may be left");
+            tracing::warn!(node = self.id, %error, "a process may be left");
         }
     }
 

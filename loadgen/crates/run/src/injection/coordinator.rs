@@ -22,7 +22,7 @@ pub(super) async fn follow(cluster: Arc<dyn Cluster>, latest: watch::Sender<Opti
             let asking = client.nodes().iter().map(|address| ask(&client, address, &latest));
             join_all(asking).await;
         }
-        Err(error) => veil_env::warn!(%error, "cannot query the coordinator"),
+        Err(error) => tracing::warn!(%error, "cannot query the coordinator"),
     }
 }
 

@@ -3,10 +3,8 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use loadgen_cluster::evidence::Observation;
-use loadgen_cluster::{Cluster, link::DirectedLink};
-use loadgen_record::evidence::COMMAND_MS;
-use loadgen_record::{Event, EventKind, interruption::Cause};
+use loadgen_cluster::{Cluster, evidence::Observation, link::DirectedLink};
+use loadgen_record::{Event, EventKind, evidence::COMMAND_MS, interruption::Cause};
 use loadgen_scenario::{
     Target,
     fault::{BreakCall, Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
@@ -273,7 +271,7 @@ impl Injection<'_> {
             let site = self.site(node - self.choice.offset, Vec::new());
             self.injector.recorder.add(&site, self.kind.name(), vec![Observation::new(COMMAND_MS, ms)]);
         }
-        veil_env::info!(?event, kind = self.kind.name(), node, ?completed, "fault");
+        tracing::info!(?event, kind = self.kind.name(), node, ?completed, "fault");
         let has_failed = done.is_err();
         self.check(done);
         if has_failed && !is_immediate {

@@ -42,7 +42,7 @@ impl Display {
             io::stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
         let screen = match shown {
             DisplayMode::Live if is_terminal => {
-                Screen::enter().inspect_err(|error| veil_env::debug!(%error, "no live view")).ok()
+                Screen::enter().inspect_err(|error| tracing::debug!(%error, "no live view")).ok()
             }
             DisplayMode::Live | DisplayMode::Lines | DisplayMode::Not => None,
         };

@@ -62,7 +62,7 @@ impl Sampler {
             }
         };
         if let Err(error) = thread::Builder::new().name(format!("resources-n{node}")).spawn(measure) {
-            veil_env::warn!(%error, "open files and disk use are not measured");
+            tracing::warn!(%error, "open files and disk use are not measured");
             return;
         }
         // The first second opens the clients' connections.

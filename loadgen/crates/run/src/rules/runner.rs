@@ -237,7 +237,7 @@ impl Runner {
             collector.close(&folder, !matches!(exit, Ok(..128)));
             let output = tail(&redact(&secrets, &text(&both)), MAX_OUTPUT);
             if let Err(error) = log(&run, &execution, &output) {
-                veil_env::warn!(%error, "the output of a command was not kept");
+                tracing::warn!(%error, "the output of a command was not kept");
             }
             let has_failed = (execution.source, execution.ending) == (Source::Command, Ending::Failed);
             let cause = has_failed.then(|| super::cause::find(&output, MAX_QUOTED)).flatten();

@@ -236,7 +236,7 @@ impl MachineControl for SimulatedCluster {
     fn flip_bit(&self, node: NodeId) -> DriverFuture<'_> {
         self.affect(node, move |machine| {
             let (file, at) = machine.files.flip_bit().ok_or("it has stored nothing")?;
-            veil_env::info!(node, file = %file.display(), at, "a bit was flipped");
+            tracing::info!(node, file = %file.display(), at, "a bit was flipped");
             Ok([Observation::new("flipped_bits", 1.0).of(file.display().to_string())])
         })
     }
@@ -244,7 +244,7 @@ impl MachineControl for SimulatedCluster {
     fn try_restart(&self, node: NodeId) -> DriverFuture<'_, bool> {
         Box::pin(async move {
             let started = self.boot(node).await?;
-            Ok(started.inspect_err(|reason| veil_env::info!(node, %reason, "does not start")).is_ok())
+            Ok(started.inspect_err(|reason| tracing::info!(node, %reason, "does not start")).is_ok())
         })
     }
 }

@@ -109,13 +109,13 @@ impl Machine {
                 Ok(node) => node,
                 Err(error) => return drop(sender.send(Err(error.to_string()))),
             };
-            veil_env::info!("this node has started");
+            tracing::info!("this node has started");
             let _ = sender.send(Ok(()));
             tokio::select! {
                 // The caller of `terminate` waits for the end.
                 Ok(()) = terminated => {}
                 reason = node.failed() => {
-                    veil_env::error!("this node cannot continue: {reason}");
+                    tracing::error!("this node cannot continue: {reason}");
                     ending.send_replace(());
                 }
             }

@@ -212,7 +212,7 @@ fn step_back() {
     }
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
-        veil_env::debug!(%error, "cannot lower the priority of the writing thread");
+        tracing::debug!(%error, "cannot lower the priority of the writing thread");
     }
 }
 

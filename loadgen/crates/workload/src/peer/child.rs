@@ -97,7 +97,7 @@ pub(crate) async fn host(
             let serving = serve_one(opening, keys.clone(), holdings);
             tokio::spawn(async move {
                 if let Err(error) = serving.await {
-                    veil_env::debug!(%error, "a connection has ended early");
+                    tracing::debug!(%error, "a connection has ended early");
                 }
                 drop(place);
             });

@@ -48,7 +48,7 @@ impl Holdings for UserHoldings {
                     return Err(TransferRefusal::NotHeld);
                 }
                 Holding::open(&path, &manifest, &hashes).map_err(|error| {
-                    veil_env::warn!("{}: {error}", path.display());
+                    tracing::warn!("{}: {error}", path.display());
                     TransferRefusal::Unreadable
                 })
             });

@@ -84,13 +84,13 @@ impl Speaker {
                 Err(ClientError::Refused(Refusal::NoSession)) => {
                     // If this fails because the session exists, the node that was asked does not know it yet.
                     if let Err(error) = self.log_in(&user, &token).await {
-                        veil_env::debug!(%user, %error, "not logged in yet");
+                        tracing::debug!(%user, %error, "not logged in yet");
                         sleep(PAUSE).await;
                     }
                     continue;
                 }
                 Err(error) => {
-                    veil_env::debug!(%user, %error, "not online yet");
+                    tracing::debug!(%user, %error, "not online yet");
                     sleep(PAUSE).await;
                     continue;
                 }

@@ -143,7 +143,7 @@ impl Machine {
             // Raft may have stopped in the meantime.
             let _ = sender.send(made);
         })?;
-        made.await.map_err(other)?.inspect(|()| veil_env::info!("a snapshot was made"))
+        made.await.map_err(other)?.inspect(|()| tracing::info!("a snapshot was made"))
     }
 
     /// The directory in its current state.
@@ -305,7 +305,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             tokio::time::sleep(INSTALL_RETRY).await;
         }
         self.alarms.clear(Alarm::Snapshot);
-        veil_env::info!(
+        tracing::info!(
             index = meta.last_log_id.map_or(0, |log_id| log_id.index),
             "a snapshot from the leader was installed"
         );

@@ -324,13 +324,13 @@ impl Consensus {
     /// Stops Raft and closes its log. Everything that was acknowledged is already on disk.
     pub async fn stop(&self) {
         if let Err(error) = self.raft.shutdown().await {
-            veil_env::warn!(%error, "raft did not stop cleanly");
+            tracing::warn!(%error, "raft did not stop cleanly");
         }
         let closed = self.closed.lock().take();
         if let Some(closed) = closed
             && tokio::time::timeout(CLOSE_TIMEOUT, closed).await.is_err()
         {
-            veil_env::warn!("the log is still in use");
+            tracing::warn!("the log is still in use");
         }
     }
 }

@@ -146,7 +146,7 @@ impl SqlLog {
         let given_back = within(LEASE, self.store.grant(epoch, &lease)).await;
         let is_alone = !self.seen.lock().members.iter().any(|role| role.voter && role.member.id != self.id);
         if given_back == Ok(true) && !is_alone && self.next_leader(epoch).await.is_none() {
-            veil_env::warn!("no other node has taken over the leadership within {HAND_OVER:?}");
+            tracing::warn!("no other node has taken over the leadership within {HAND_OVER:?}");
         }
     }
 }

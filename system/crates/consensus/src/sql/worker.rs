@@ -221,7 +221,7 @@ impl Worker {
         match caught_up {
             Err(forgotten @ TailError::Forgotten { .. }) => {
                 // The other nodes follow the database, so this one has to do the same.
-                veil_env::error!("{forgotten}: this node reads everything again");
+                tracing::error!("{forgotten}: this node reads everything again");
                 let rebuilt = Machine::default();
                 catch_up(&*log.store, &rebuilt, &head.at).await?;
                 log.machine.replace(rebuilt.into_state());
@@ -262,7 +262,7 @@ impl Worker {
         // Another process may have appended until then, but not since.
         let Some(newest) = self.read_log().await? else { return Err(Trouble::NoCluster) };
         if newest.lease.epoch == lease.epoch {
-            veil_env::info!(epoch = lease.epoch, "this node leads");
+            tracing::info!(epoch = lease.epoch, "this node leads");
             self.tenure = Some(LeaseTenure { epoch: lease.epoch, until });
         }
         Ok(newest)
@@ -330,7 +330,7 @@ impl Worker {
                 Ok(Err(StoreError::Conflict(_))) => {}
                 // The next attempt finds out from the database whether the batch was appended.
                 Ok(Err(StoreError::Failed(reason))) => {
-                    veil_env::debug!(%reason, "a batch was not appended, or its answer was lost");
+                    tracing::debug!(%reason, "a batch was not appended, or its answer was lost");
                     may_be_done = true;
                     sleep(RETRY).await;
                 }

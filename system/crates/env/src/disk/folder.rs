@@ -82,7 +82,7 @@ impl Folder {
             let above = if above.as_os_str().is_empty() { Path::new(".") } else { above };
             // Syncing a folder requires read access, which some writable folders do not allow.
             if let Err(error) = sync_folder(&*self.files, above, Mutant::UnsyncedFolder) {
-                crate::warn!(%error, folder = %above.display(), "cannot be synced: a loss of power may undo that a folder was created in it");
+                tracing::warn!(%error, folder = %above.display(), "cannot be synced: a loss of power may undo that a folder was created in it");
             }
         }
     }
@@ -247,7 +247,7 @@ impl Drop for NewFile {
         if !self.committed
             && let Err(error) = self.files.remove(&self.temporary)
         {
-            crate::warn!(%error, file = %self.temporary.display(), "an unfinished snapshot stays until the next start");
+            tracing::warn!(%error, file = %self.temporary.display(), "an unfinished snapshot stays until the next start");
         }
     }
 }

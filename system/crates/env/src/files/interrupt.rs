@@ -103,7 +103,7 @@ pub fn watch() {
     WATCHED.call_once(|| {
         // Without this, a signal leaves a file behind. That is no reason to stop here.
         if let Err(error) = start_watch() {
-            crate::warn!("signals cannot be watched: {error}");
+            tracing::warn!("signals cannot be watched: {error}");
         }
     });
 }

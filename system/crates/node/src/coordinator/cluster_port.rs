@@ -63,7 +63,7 @@ impl CoordinatorLinks {
         match self.0.ask(&node.cluster, &ClusterRequest::Coordinate(request), timeout).await {
             Ok(ClusterAnswer::Coordinated(answer)) => Some(answer),
             Ok(ClusterAnswer::Failed(reason)) => {
-                veil_env::warn!("node {} does not help to elect a coordinator: {reason}", node.id);
+                tracing::warn!("node {} does not help to elect a coordinator: {reason}", node.id);
                 None
             }
             _ => None,

@@ -193,7 +193,7 @@ impl Elections {
             return;
         }
         if let Some(epoch) = now.epoch {
-            veil_env::info!(is_own = now.is_own, "the coordinator has changed: {epoch}");
+            tracing::info!(is_own = now.is_own, "the coordinator has changed: {epoch}");
         }
         if now.is_own {
             self.metrics.elections.won();

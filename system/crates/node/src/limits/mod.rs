@@ -19,7 +19,7 @@ pub(crate) const FILES_OF_HTTP: usize = 10;
 pub(crate) fn of_clients(config: &LimitsConfig) -> Limits {
     let limits = config.of_clients().within_open_files(FILES_OF_CLIENTS);
     if limits.connections < config.connections {
-        veil_env::warn!(
+        tracing::warn!(
             "the limit of open files allows {} connections of clients, not {}: raise it with `ulimit -Hn` or LimitNOFILE",
             limits.connections,
             config.connections

@@ -31,7 +31,7 @@ pub(crate) async fn found(forwarder: Forwarder, entropy: Arc<Entropy>, quotas: Q
         match forwarder.propose(request, Actor::Node, action, TIMEOUT).await {
             Ok(Ok(_)) => return,
             Ok(Err(refusal)) => {
-                veil_env::warn!("the quotas of node.toml are not set: {refusal}");
+                tracing::warn!("the quotas of node.toml are not set: {refusal}");
                 return;
             }
             // The cluster is still being founded, or has no leader.

@@ -61,7 +61,7 @@ impl ClientService {
                 if !rollback.proof.proves_rollback(&self.consensus.directory(), &keys, now_ms) {
                     return Ok(Reply::Done);
                 }
-                veil_env::warn!(
+                tracing::warn!(
                     "a device has seen changes that the directory has lost: all sessions end, as after a restore"
                 );
             }

@@ -48,7 +48,7 @@ async fn read_thumbnail(me: LoggedIn, image: String) -> Result<Option<(Vec<u8>, 
         && library.manifest_file(image).exists()
         && let Err(problem) = make_thumbnail(&me, &library, image).await
     {
-        veil_env::debug!("image {image} has no thumbnail: {}", problem.sentence);
+        tracing::debug!("image {image} has no thumbnail: {}", problem.sentence);
     }
     let Some(path) = library.preview(image) else { return Ok(None) };
     Ok(Some((

@@ -110,7 +110,7 @@ async fn open_one(
         ));
     };
     if let Err(error) = me.refresh_after_view(&path, block, viewed.key_source()).await {
-        veil_env::warn!("image {image} keeps its old permission block: {}", with_causes(&error));
+        tracing::warn!("image {image} keeps its old permission block: {}", with_causes(&error));
     }
     let bytes = Bytes::from(std::mem::take(&mut viewed.original));
     let shown = if original { Ok((block.media, bytes)) } else { screen.picture(&bytes) };

@@ -65,7 +65,7 @@ impl Lan {
         let mut announced = None;
         loop {
             let Ok(events) = self.0.daemon.browse(SERVICE) else {
-                veil_env::warn!("the local network is not searched at the moment");
+                tracing::warn!("the local network is not searched at the moment");
                 sleep(RENAME).await;
                 continue;
             };
@@ -113,7 +113,7 @@ impl Lan {
         }
         let registered = self.service(&name).and_then(|service| daemon.register(service));
         if let Err(error) = registered {
-            veil_env::warn!("the peer is not announced on the local network: {error}");
+            tracing::warn!("the peer is not announced on the local network: {error}");
             return;
         }
         if let Some(old) = announced.replace(name) {

@@ -36,7 +36,7 @@ pub fn open(path: &Path, format: StoredFormat) -> Result<Database, DatabaseError
             return Err(error);
         }
         let aside = path.with_added_extension("damaged");
-        veil_env::warn!("{} is damaged and now called {}: {error}", shown(path), shown(&aside));
+        tracing::warn!("{} is damaged and now called {}: {error}", shown(path), shown(&aside));
         fs::rename(path, aside)?;
         create()
     })

@@ -38,14 +38,14 @@ impl Index {
     pub fn open(folder: &Path) -> Self {
         let path = folder.join(NAME);
         let database = database::open(&path, INDEX_FORMAT);
-        let database = database.map_err(|error| veil_env::warn!("{}: no index: {error}", shown(&path)));
+        let database = database.map_err(|error| tracing::warn!("{}: no index: {error}", shown(&path)));
         Self { path, database: database.ok() }
     }
 
     /// What was remembered. Entries that cannot be read are left out.
     pub fn items(&self) -> Vec<Item> {
         self.read().unwrap_or_else(|error| {
-            veil_env::warn!("{}: the index cannot be read: {error}", shown(&self.path));
+            tracing::warn!("{}: the index cannot be read: {error}", shown(&self.path));
             Vec::new()
         })
     }
@@ -71,7 +71,7 @@ impl Index {
     /// Remembers these items, and forgets the files at the paths in `gone`.
     pub fn write(&self, new: &[Item], gone: &[PathBuf]) {
         if let Err(error) = self.try_write(new, gone) {
-            veil_env::warn!("{}: the index cannot be written: {error}", shown(&self.path));
+            tracing::warn!("{}: the index cannot be written: {error}", shown(&self.path));
         }
     }
 

@@ -204,7 +204,7 @@ impl Scan {
                     if !unread.contains(path)
                         && matches!(&error, CopyError::Io(io) if io.kind() != ErrorKind::NotFound)
                     {
-                        veil_env::warn!("{} cannot be read now: {error}", shown(path));
+                        tracing::warn!("{} cannot be read now: {error}", shown(path));
                     }
                     self.unread.insert(path.clone());
                 }

@@ -101,7 +101,7 @@ pub fn adopt_outputs(me: &LoggedIn, library: &Library) {
         Ok(removed(&path, |path| fs::remove_file(path))?)
     };
     if let Err(error) = links.iter().try_for_each(adopt) {
-        veil_env::warn!("photos that you sealed earlier are not in the library: {}", with_causes(&error));
+        tracing::warn!("photos that you sealed earlier are not in the library: {}", with_causes(&error));
     }
 }
 

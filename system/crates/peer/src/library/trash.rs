@@ -109,7 +109,7 @@ impl Trash {
         );
         let mut chosen = BTreeSet::new();
         while let Some((_, image, freed)) = by_age.pop().filter(|_| bytes > limit) {
-            veil_env::info!("the deleted image {image} is erased early, to make room");
+            tracing::info!("the deleted image {image} is erased early, to make room");
             bytes -= freed;
             chosen.insert(image);
         }

@@ -64,6 +64,6 @@ fn is_intact(path: &Path, image: ImageId, cluster: &PublicKey, timeout: Duration
 pub fn set_aside(path: &Path, why: &dyn Display) -> Result<(), FileError> {
     let aside = path.with_added_extension("damaged");
     fs::rename(path, &aside).map_err(FileError::at(path))?;
-    veil_env::warn!("{} is damaged and now called {}: {why}", shown(path), shown(&aside));
+    tracing::warn!("{} is damaged and now called {}: {why}", shown(path), shown(&aside));
     Ok(())
 }

@@ -21,7 +21,7 @@ impl LiveLibrary {
     pub async fn keep_looking(&self) -> PeerError {
         let library = self.library();
         let bell = library.bell().map_err(|error| {
-            veil_env::warn!("new files are noticed after {GLANCE:?}, not at once: {error}");
+            tracing::warn!("new files are noticed after {GLANCE:?}, not at once: {error}");
         });
         let mut notices = Notices::of(library.folder());
         // The folder at the last look, unless that has failed.
@@ -50,7 +50,7 @@ impl LiveLibrary {
             let begun = Instant::now();
             let problem = self.look().await.err().map(|error| with_causes(&error));
             if let Some(problem) = problem.as_ref().filter(|_| problem != told) {
-                veil_env::warn!("the library cannot be read: {problem}");
+                tracing::warn!("the library cannot be read: {problem}");
             }
             (seen, looked, told) = (folder.filter(|_| problem.is_none()), Instant::now(), problem);
             // In a small library, the time is that of a sync, and viewers wait for a file that was just sealed.

@@ -41,7 +41,7 @@ impl Inner {
         }
         self.deliveries.notify_one();
         let key = self.key.read().map_err(|error| {
-            veil_env::warn!("image {image} cannot be served: {error}");
+            tracing::warn!("image {image} cannot be served: {error}");
             TransferRefusal::Unreadable
         })?;
         // The user may have another key since the manifest was signed.
@@ -126,7 +126,7 @@ fn first(
             None => {}
             Some(Ok(holding)) => return Ok(holding),
             Some(Err(error)) => {
-                veil_env::warn!("{} cannot be served: {error}", shown(&item.path));
+                tracing::warn!("{} cannot be served: {error}", shown(&item.path));
                 refusal = TransferRefusal::Unreadable;
             }
         }

@@ -108,7 +108,7 @@ impl LiveLibrary {
             && matches!(self.library().read_item(path), Ok(None))
             && let Err(error) = set_aside(path, &"it holds no sealed image")
         {
-            veil_env::warn!("a damaged file is in the way: {}", with_causes(&error));
+            tracing::warn!("a damaged file is in the way: {}", with_causes(&error));
         }
     }
 }

@@ -184,7 +184,7 @@ impl Arrivals {
         // The image may be withdrawn.
         let Ok(block) = self.downloads.client.block(image).await else { return };
         if let Err(error) = self.live_library.replace_block(image, block).await {
-            veil_env::warn!(
+            tracing::warn!(
                 "the permissions in the file of image {image} are not updated: {}",
                 with_causes(&error)
             );
@@ -279,7 +279,7 @@ impl Arrivals {
                     return is_news.then(|| Event::Abandoned { subject, reason: with_causes(&error) });
                 }
                 Ok(Err(error)) => {
-                    veil_env::debug!("{subject}: {}", with_causes(&error));
+                    tracing::debug!("{subject}: {}", with_causes(&error));
                     let subject = subject.clone();
                     match error {
                         DownloadError::NobodyOnline { .. } if !told_nobody => {
@@ -295,7 +295,7 @@ impl Arrivals {
                         _ => {}
                     }
                 }
-                Err(_) => veil_env::debug!("{subject}: it is another one's turn after {TURN:?}"),
+                Err(_) => tracing::debug!("{subject}: it is another one's turn after {TURN:?}"),
             }
             // Not earlier: a new file only counts for the next stranger's image once the library was looked at.
             drop([for_strangers, place]);
@@ -333,14 +333,14 @@ impl Arrivals {
     async fn discard(&self, image: ImageId) {
         let library = self.live_library.library().clone();
         if let Ok(Err(error)) = off_thread(move || library.discard_begun(image)).await {
-            veil_env::warn!("the incomplete file of image {image} stays: {}", with_causes(&error));
+            tracing::warn!("the incomplete file of image {image} stays: {}", with_causes(&error));
         }
     }
 
     /// Looks at the library again. Returns whether an image is there.
     async fn look_for(&self, image: ImageId) -> bool {
         if let Err(error) = self.live_library.look().await {
-            veil_env::warn!("the library cannot be read: {}", with_causes(&error));
+            tracing::warn!("the library cannot be read: {}", with_causes(&error));
         }
         self.live_library.find(image).is_some()
     }

@@ -505,7 +505,7 @@ pub async fn who_has(
         if settled || holders.iter().any(&who_counts) || Instant::now() + pause >= deadline {
             return Ok(holders);
         }
-        veil_env::debug!("a new leader does not know yet who has image {image}");
+        tracing::debug!("a new leader does not know yet who has image {image}");
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(2 * pause);
     }

@@ -41,7 +41,7 @@ impl Quota {
             // Deleted images count too, but give way.
             let shrunk = trash.shrink(Some(owner), self.limit - stored - arriving - length);
             if let Err(error) = shrunk.and_then(|()| trash.make_room(Some(owner), length)) {
-                veil_env::warn!(
+                tracing::warn!(
                     "a deleted image cannot be erased: {}",
                     veil_env::os_error::with_causes(&error)
                 );

@@ -33,7 +33,7 @@ pub fn set_damaged_aside(library: &Library, timeout: Duration) -> Result<Vec<(Im
         });
         if let Err(CopyError::Seal(error)) = read {
             if matches!(error, SealError::Picture(StegoError::NewerVersion { .. })) {
-                veil_env::warn!("{}: {error}", veil_types::shown(&path));
+                tracing::warn!("{}: {error}", veil_types::shown(&path));
                 continue;
             }
             let aside = path.with_added_extension("damaged");

@@ -171,7 +171,7 @@ impl Deletions {
     async fn store(&self) -> bool {
         let (path, text) = (self.path.clone(), self.seen.to_text());
         let stored = off_thread(move || Ok(secret::replace(&path, &text, PRIVATE)?)).await.flatten();
-        stored.inspect_err(|error| veil_env::warn!("cannot record which images are kept: {error}")).is_ok()
+        stored.inspect_err(|error| tracing::warn!("cannot record which images are kept: {error}")).is_ok()
     }
 }
 

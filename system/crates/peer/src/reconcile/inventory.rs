@@ -108,7 +108,7 @@ pub async fn keep_reporting(surveyor: &Surveyor, suspicion: &Suspicion) -> Infal
             Err(error) => Some(with_causes(&error)),
         };
         if let Some(problem) = problem.as_ref().filter(|_| problem != told) {
-            veil_env::warn!("the copies on this device are not confirmed to their owners: {problem}");
+            tracing::warn!("the copies on this device are not confirmed to their owners: {problem}");
         }
         told = problem;
         if !has_more {

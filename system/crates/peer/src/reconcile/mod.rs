@@ -128,7 +128,7 @@ impl<'a> Reconciler<'a> {
         if matches!(observation, Observation::Survey(_) | Observation::Offered(_)) {
             match library.deleted().await {
                 Ok(deleted) => files.discarded = deleted,
-                Err(error) => veil_env::warn!("deleted images may be fetched again: {}", with_causes(&error)),
+                Err(error) => tracing::warn!("deleted images may be fetched again: {}", with_causes(&error)),
             }
         }
         files.here = library.images();
@@ -201,7 +201,7 @@ impl<'a> Reconciler<'a> {
 
     async fn catch_up(&self) -> Result<(), UserError> {
         for line in self.surveyor.me.catch_up().await? {
-            veil_env::warn!("{line}");
+            tracing::warn!("{line}");
             self.suspicion.raise();
         }
         Ok(())
@@ -217,7 +217,7 @@ impl<'a> Reconciler<'a> {
                 me.refresh_receipts().await
             };
             if let Err(error) = checked.await {
-                veil_env::debug!("the journal is not compared with the cluster: {}", with_causes(&error));
+                tracing::debug!("the journal is not compared with the cluster: {}", with_causes(&error));
                 if matches!(error, UserError::Client(_)) || me.journal().is_check_due() {
                     self.journal_due.notify_one();
                 }

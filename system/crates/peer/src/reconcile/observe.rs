@@ -195,7 +195,7 @@ impl Observer<'_> {
             pause = LONGEST_PAUSE.min(2 * pause);
             let begun = Instant::now();
             if let Err(error) = Box::pin(self.read_copies(&mut offered, &mut told)).await {
-                veil_env::debug!("cannot look for second copies: {}", with_causes(&error));
+                tracing::debug!("cannot look for second copies: {}", with_causes(&error));
                 pause = POLL_DEVICES;
             }
             sleep_until(rested(begun)).await;
@@ -215,7 +215,7 @@ impl Observer<'_> {
             self.suspicion.raise();
         }
         let lines = me.recover_from_keepers().await?;
-        lines.iter().filter(|line| !told.contains(line)).for_each(|line| veil_env::warn!("{line}"));
+        lines.iter().filter(|line| !told.contains(line)).for_each(|line| tracing::warn!("{line}"));
         *told = lines;
         let copies = me.look_for_copies().await?;
         let held =

@@ -108,7 +108,7 @@ impl Surveyor {
         // Another device has undeleted them.
         for folder in own.iter().filter_map(|(subject, _)| own_trash.get(&subject.image)) {
             if let Err(error) = self.library.library().untrash_own(folder) {
-                veil_env::warn!("an undeleted image stays in the trash: {}", with_causes(&error));
+                tracing::warn!("an undeleted image stays in the trash: {}", with_causes(&error));
             }
         }
         let mut listed =
@@ -144,7 +144,7 @@ impl Surveyor {
                 Ok(library.library().delete_visible(deleted.into_iter().collect())?)
             });
             if let Err(error) = trashed.await.flatten().and(self.library.look().await) {
-                veil_env::warn!("images that their owners have deleted stay: {}", with_causes(&error));
+                tracing::warn!("images that their owners have deleted stay: {}", with_causes(&error));
             }
         }
         self.listed.send_replace(Arc::new(listed));

@@ -48,9 +48,9 @@ impl Answers {
             match self.answer(&mut left_alone).await {
                 Ok(()) => {}
                 Err(error @ (UserError::Client(_) | UserError::Delivering { .. })) => {
-                    veil_env::debug!("requests are answered later: {error}");
+                    tracing::debug!("requests are answered later: {error}");
                 }
-                Err(error) => veil_env::warn!("requests are not answered: {}", with_causes(&error)),
+                Err(error) => tracing::warn!("requests are not answered: {}", with_causes(&error)),
             }
             // Continue even without news.
             let _ = timeout(LOOK, self.news.notified()).await;
@@ -113,7 +113,7 @@ impl Answers {
             // The owner was faster, or the user has taken it back.
             Err(ClientError::Refused(Refusal::NoRequest { .. })) => Ok(true),
             Err(ClientError::Refused(refusal)) if refusal != Refusal::NoSession => {
-                veil_env::warn!("{user} gets no views of image {image}: {refusal}");
+                tracing::warn!("{user} gets no views of image {image}: {refusal}");
                 Ok(false)
             }
             answered => {

@@ -23,7 +23,7 @@ pub async fn keep_delivering(queue: Queue, on_event: &OnEvent) -> Infallible {
     loop {
         match deliver(&queue, on_event).await {
             Ok(()) | Err(UserError::Client(_) | UserError::Delivering { .. }) => {}
-            Err(error) => veil_env::warn!("queued changes are not sent: {}", with_causes(&error)),
+            Err(error) => tracing::warn!("queued changes are not sent: {}", with_causes(&error)),
         }
         sleep(LOOK).await;
     }

@@ -98,7 +98,7 @@ impl Service {
         };
         served.map_err(|error| {
             if self.bans.judge_caller(caller, &error, Instant::now()) {
-                veil_env::info!("the peer with the key {caller} is banned for {BAN:?}: {error}");
+                tracing::info!("the peer with the key {caller} is banned for {BAN:?}: {error}");
             }
             ended(&error)
         })

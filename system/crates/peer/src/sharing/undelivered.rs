@@ -189,7 +189,7 @@ fn compare(
     if let Some(path) = path.filter(|_| delivered != before)
         && let Err(error) = secret::replace(&path, &String::from_iter(delivered), PRIVATE)
     {
-        veil_env::debug!("cannot save the delivery status: {error}");
+        tracing::debug!("cannot save the delivery status: {error}");
     }
     lacking.into_iter().map(|((reason, user), images)| Undelivered { user, reason, images }).collect()
 }
@@ -238,13 +238,13 @@ pub async fn follow(
                 }
             }
             Ok((_, false)) => pause = SHORTEST_PAUSE,
-            Err(error) => veil_env::debug!("cannot list the undelivered images: {error}"),
+            Err(error) => tracing::debug!("cannot list the undelivered images: {error}"),
         }
         // Keepers may be offline again by the time that the user looks.
         if only.is_none()
             && let Err(error) = Box::pin(me.look_for_copies()).await
         {
-            veil_env::debug!("cannot look for second copies: {error}");
+            tracing::debug!("cannot look for second copies: {error}");
         }
         sleep(LONGEST_REST.min(began.elapsed() * REST)).await;
         // Continue even without a hint.

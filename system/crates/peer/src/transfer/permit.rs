@@ -26,7 +26,7 @@ impl Permit<'_> {
         let permitted = Ticket::verify(ticket, cluster)
             .and_then(|ticket| ticket.check(image, caller, now_ms).map(|()| ticket));
         permitted.map_err(|error| {
-            veil_env::info!("image {image} was asked for without permission: {error}");
+            tracing::info!("image {image} was asked for without permission: {error}");
             TransferRefusal::Denied
         })
     }

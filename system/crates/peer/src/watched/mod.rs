@@ -278,7 +278,7 @@ impl WatchedFolder {
         };
         let plan = self.batch().plan(&self.me, &photo, &title).await.map_err(not_now)?;
         for whom in &plan.withheld {
-            veil_env::warn!(
+            tracing::warn!(
                 "{}: {whom} gets no new views, because that could undo a revocation",
                 shown(&found.path)
             );
@@ -354,7 +354,7 @@ impl WatchedFolder {
         };
         let made = blocking(move || make().map_err(|error| with_causes(&error))).await;
         if let Err(error) = made {
-            veil_env::warn!("image {image} has no thumbnail: {error}");
+            tracing::warn!("image {image} has no thumbnail: {error}");
         }
     }
 

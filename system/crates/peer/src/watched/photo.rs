@@ -105,7 +105,7 @@ impl NotNow {
         match error {
             error if error.is_about_photo() => Self::Photo(format!("{}: {reason}", shown(&found.path))),
             UserError::Client(error) if error.is_unanswered() => {
-                veil_env::debug!("{} is sealed later: {reason}", shown(&found.path));
+                tracing::debug!("{} is sealed later: {reason}", shown(&found.path));
                 Self::Away
             }
             _ => Self::All(reason),

@@ -88,7 +88,7 @@ impl LoggedIn {
         let own = account.devices.iter().find(|device| device.sessions.contains(&session));
         let list = DeviceList { own: own.map_or(session, |device| device.id), account };
         if let Err(error) = self.remember_devices(&list) {
-            veil_env::warn!("a restore may not wait for your other devices: {}", with_causes(&error));
+            tracing::warn!("a restore may not wait for your other devices: {}", with_causes(&error));
         }
         Ok(list)
     }

@@ -39,7 +39,7 @@ impl LoggedIn {
         device.check_history(user).await?;
         let repeated = device.reconcile_key(user).await?;
         if let Some(repeated) = repeated {
-            veil_env::warn!("{}", repeated.explain(user));
+            tracing::warn!("{}", repeated.explain(user));
         }
         // Only a user who is logged in can ask about restores.
         let session = device.open_session(user, &Credential::Key(home.own_key(user)?)).await?;

@@ -44,7 +44,7 @@ impl Queue {
 
     fn forget_revocation(&self, image: ImageId, whom: &UserOrGroup) {
         if let Err(error) = removed(&self.revoked_hint(image, whom), |path| fs::remove_file(path)) {
-            veil_env::warn!("{}", veil_env::os_error::with_causes(&error));
+            tracing::warn!("{}", veil_env::os_error::with_causes(&error));
         }
     }
 

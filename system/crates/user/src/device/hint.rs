@@ -12,6 +12,6 @@ use veil_types::shown;
 pub(crate) fn write_hint(path: &Path, content: &str) {
     let folder = DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""));
     if let Err(error) = folder.and_then(|()| fs::write(path, content)) {
-        veil_env::warn!("{} is not written: {error}", shown(path));
+        tracing::warn!("{} is not written: {error}", shown(path));
     }
 }

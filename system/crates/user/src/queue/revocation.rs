@@ -263,17 +263,17 @@ impl Queue {
                 if matches!(change, Revocation::Album(..) | Revocation::Views(_, None))
                     && me.was_restored_since(since_ms.saturating_sub(REQUEST_WINDOW_MS)) =>
             {
-                veil_env::warn!(
+                tracing::warn!(
                     "done now, queued at {at}: {change}. The cluster was restored, so this misses what your other \
                      devices have moved or shared since the backup: log in there, and repeat it"
                 );
             }
-            Ok(()) => veil_env::warn!("done now, queued at {at}: {change}"),
+            Ok(()) => tracing::warn!("done now, queued at {at}: {change}"),
             Err(UserError::Client(error) | UserError::NotRekeyed { error, .. }) if !is_final(&error) => {
                 return Err(error.into());
             }
             Err(error @ UserError::File(_)) => return Err(error),
-            Err(error) => veil_env::warn!("refused, queued at {at}: {change}: {}", with_causes(&error)),
+            Err(error) => tracing::warn!("refused, queued at {at}: {change}: {}", with_causes(&error)),
         }
         self.cancel_revocation(number).map(drop)
     }

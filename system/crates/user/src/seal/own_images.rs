@@ -28,7 +28,7 @@ impl LoggedIn {
     /// reported.
     pub(crate) fn keep_content_key(&self, image: ImageId, key: &ContentKey) {
         if let Err(error) = self.write_content_key(image, key) {
-            veil_env::warn!("image {image} can only be viewed with the cluster: {}", with_causes(&error));
+            tracing::warn!("image {image} can only be viewed with the cluster: {}", with_causes(&error));
         }
     }
 
@@ -51,7 +51,7 @@ impl LoggedIn {
     pub(crate) fn forget_content_key(&self, image: ImageId) -> Result<(), UserError> {
         // A full disk must not prevent a deletion.
         if let Err(error) = self.journal().note_withdrawn(&self.user, image) {
-            veil_env::warn!("this deletion would not be repeated after a restore: {}", with_causes(&error));
+            tracing::warn!("this deletion would not be repeated after a restore: {}", with_causes(&error));
         }
         let path = self.content_keys().join(image.to_string());
         match fs::remove_file(&path) {

@@ -33,7 +33,7 @@ impl LoggedIn {
         let linked = fs::create_dir_all(self.outputs())
             .and_then(|()| std::os::unix::fs::symlink(file.canonicalize()?, link));
         if let Err(error) = linked {
-            veil_env::debug!("a later peer will not find the file of image {image}: {error}");
+            tracing::debug!("a later peer will not find the file of image {image}: {error}");
         }
     }
 

@@ -66,7 +66,7 @@ pub(super) async fn serve_stream<S: Service>(
         () = entering.given_up() => return Err(WireError::GivenUp),
     };
     let Some(mut slot) = entering.enter() else {
-        veil_env::warn!(%address, "connection refused: too many are open");
+        tracing::warn!(%address, "connection refused: too many are open");
         return Err(WireError::Crowded);
     };
     static NEXT: AtomicU64 = AtomicU64::new(0);
@@ -308,7 +308,7 @@ impl<S: Service> Asking<S> {
         match leaving {
             // The connection may have closed in the meantime.
             Ok(leaving) => drop(answers.send(leaving).await),
-            Err(error) => veil_env::error!(%error, "answer cannot be encoded"),
+            Err(error) => tracing::error!(%error, "answer cannot be encoded"),
         }
         Ok(())
     }

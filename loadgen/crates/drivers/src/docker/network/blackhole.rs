@@ -25,7 +25,7 @@ impl Blackhole {
 impl Drop for Blackhole {
     fn drop(&mut self) {
         if let Err(error) = ip(&format!("neighbour delete {}", self.0)) {
-            veil_env::warn!(%error, entry = self.0, "cannot remove a neighbour entry");
+            tracing::warn!(%error, entry = self.0, "cannot remove a neighbour entry");
         }
     }
 }

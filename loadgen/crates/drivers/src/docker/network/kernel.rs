@@ -389,7 +389,7 @@ impl Fabric for Kernel {
                 let Some((_, agent)) = state.agents.get(&end) else { continue };
                 let counted = agent.call::<[Counters; 1]>(Request::Counters(vec![link])).await;
                 sum += counted
-                    .inspect_err(|error| veil_env::warn!(%error, "cannot read the packet counters"))
+                    .inspect_err(|error| tracing::warn!(%error, "cannot read the packet counters"))
                     .ok()?[0];
             }
             Some(isolated::traffic(sum))

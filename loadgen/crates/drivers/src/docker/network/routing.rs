@@ -69,7 +69,7 @@ impl Method {
                  only names in node.ports"
             ))),
             Err((why, description)) => {
-                veil_env::info!(%why, "the kernel cannot inject the network faults");
+                tracing::info!(%why, "the kernel cannot inject the network faults");
                 Ok(Self::Proxy(proxy, description))
             }
         }

@@ -59,7 +59,7 @@ pub(super) async fn record(
     if options.copies_sources
         && let Err(error) = copy_sources(&system.folder, &words, &run.join(file::SOURCES))
     {
-        veil_env::warn!(%error, "the client was not copied into the run directory");
+        tracing::warn!(%error, "the client was not copied into the run directory");
     }
     // The manifest names the image of containers.
     let command = node.commands.first().filter(|_| system.node.source == Source::Commands)?;

@@ -113,7 +113,7 @@ impl Consensus {
                 let began = match given_up {
                     Some((vote, began)) if vote == situation.vote => began,
                     _ => {
-                        veil_env::info!(leader = ?situation.leader, ?verdict, "no usable leader: becoming a candidate");
+                        tracing::info!(leader = ?situation.leader, ?verdict, "no usable leader: becoming a candidate");
                         given_up.insert((situation.vote, now)).1
                     }
                 };
@@ -189,7 +189,7 @@ impl Consensus {
             return false;
         }
         if let Err(error) = self.raft.trigger().elect(true).await {
-            veil_env::debug!(%error, "no election");
+            tracing::debug!(%error, "no election");
         }
         true
     }
@@ -202,7 +202,7 @@ impl Consensus {
         // A leadership transfer to a node other than this one has no further effect here.
         let lift = TransferLeaderRequest::new(vote, leader, None);
         if let Err(error) = self.raft.handle_transfer_leader(lift).await {
-            veil_env::debug!(%error, "the lease of the leader cannot be lifted");
+            tracing::debug!(%error, "the lease of the leader cannot be lifted");
         }
     }
 

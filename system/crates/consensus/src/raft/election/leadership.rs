@@ -40,8 +40,8 @@ impl Consensus {
         let limit = STOP_TIMEOUT + 2 * ROUND_TRIPS * self.round_trip().bound();
         match timeout(limit, self.transfer(None)).await {
             Ok(Ok(_) | Err(TransferFailure::NotLeader | TransferFailure::Refused(TransferError::Alone))) => {}
-            Ok(Err(error)) => veil_env::warn!(%error, "the leadership cannot be transferred"),
-            Err(_) => veil_env::warn!("the leadership was not transferred within {limit:.1?}"),
+            Ok(Err(error)) => tracing::warn!(%error, "the leadership cannot be transferred"),
+            Err(_) => tracing::warn!("the leadership was not transferred within {limit:.1?}"),
         }
     }
 

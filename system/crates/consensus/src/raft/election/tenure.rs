@@ -122,7 +122,7 @@ impl Consensus {
         let silence = tenure.attention.look(heard.max(Some(asking_since)), now);
         if silence <= self.resign_timeout() {
             if tenure.resigned.take().is_some() {
-                veil_env::info!(
+                tracing::info!(
                     "a majority answers again, and no other leader was elected: this node continues to lead"
                 );
                 self.speak();
@@ -133,7 +133,7 @@ impl Consensus {
         // The others ignore a resignation that is older than the lease, so repeat it.
         if tenure.resigned.is_none_or(|at| now.saturating_duration_since(at) > self.lease) {
             if tenure.resigned.is_none() {
-                veil_env::warn!(
+                tracing::warn!(
                     ?silence,
                     "no majority answers: this node stops leading until one does, or another leader is elected"
                 );
@@ -182,7 +182,7 @@ impl Consensus {
             };
             match moved {
                 Ok(()) => {
-                    veil_env::warn!(to = candidate, "{reason}: the leadership was transferred");
+                    tracing::warn!(to = candidate, "{reason}: the leadership was transferred");
                     self.fall_silent(Acting::Replaced);
                     return true;
                 }
@@ -192,7 +192,7 @@ impl Consensus {
                 Err(_) => return false,
             }
         }
-        veil_env::warn!("{reason}, and nobody could take over the leadership");
+        tracing::warn!("{reason}, and nobody could take over the leadership");
         false
     }
 }

@@ -80,7 +80,7 @@ pub(super) fn upgrade(
     let log = Log::read(&**segments, &old)?;
     let snapshot = file.map(|file| Snapshot::read(&*file)).transpose()?.unwrap_or_default();
     let migration = Migration::plan(log, snapshot, fresh).map_err(OpenError::Damaged)?;
-    veil_env::warn!(
+    tracing::warn!(
         "migrating the data folder from log {OLD_LOG} and snapshot {OLD_SNAPSHOT} to log {} and snapshot {}. The release \
          that wrote it cannot read it afterwards",
         LOG_FORMAT.written,
@@ -90,7 +90,7 @@ pub(super) fn upgrade(
     unfinished.map_err(OpenError::Log)?;
     migration.write(disk, segments, first_new)?;
     let (users, images) = migration.state.directory.counts();
-    veil_env::warn!(
+    tracing::warn!(
         users,
         images,
         snapshot = migration.state.applied.map_or(0, |id| id.index),

@@ -76,7 +76,7 @@ async fn work(
                 if let Next::Wanted(number) = *next {
                     *next = make(&*segments, number, length).map_or_else(
                         |error| {
-                            veil_env::warn!(%error, "cannot prepare the next segment of the log");
+                            tracing::warn!(%error, "cannot prepare the next segment of the log");
                             Next::Gone
                         },
                         Next::Made,
@@ -87,7 +87,7 @@ async fn work(
                 // Stop at the first error, so that the remaining segments stay contiguous.
                 let removed = numbers.iter().try_for_each(|number| segments.remove(*number));
                 if let Err(error) = removed {
-                    veil_env::warn!(%error, "cannot delete an old segment of the log");
+                    tracing::warn!(%error, "cannot delete an old segment of the log");
                 }
             }
         }

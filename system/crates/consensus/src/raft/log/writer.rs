@@ -100,7 +100,7 @@ pub(super) async fn write_orders(
                 None
             }
             Err(error) => {
-                veil_env::error!(%error, "the log cannot be written");
+                tracing::error!(%error, "the log cannot be written");
                 Some(error.to_string())
             }
         };

@@ -77,7 +77,7 @@ pub(crate) async fn log_changes(own: NodeId, mut metrics: ServerMetrics) {
     loop {
         let now = View::of(&metrics);
         for change in now.changes_since(&before, own) {
-            veil_env::info!("{change}");
+            tracing::info!("{change}");
         }
         before = now;
         if metrics.changed().await.is_err() {

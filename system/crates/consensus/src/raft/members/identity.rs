@@ -32,7 +32,7 @@ impl Consensus {
         let own = self.known_membership().records.remove(&id);
         let Some(MemberRecord { member, .. }) = own else { return };
         match greet(&*self.network, &member.cluster).await {
-            Ok(ClusterAnswer::Identity(found)) if found.node != id => veil_env::warn!(
+            Ok(ClusterAnswer::Identity(found)) if found.node != id => tracing::warn!(
                 "the members reach node {id} at {}, and node {} answers there: no message reaches this node",
                 member.cluster,
                 found.node
@@ -76,7 +76,7 @@ impl Consensus {
              remove node {id} and add it again",
             self.disk
         );
-        self.mistaken.call_once(|| veil_env::warn!("{reason}"));
+        self.mistaken.call_once(|| tracing::warn!("{reason}"));
         ClusterAnswer::Failed(reason)
     }
 

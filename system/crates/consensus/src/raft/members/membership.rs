@@ -13,8 +13,11 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join_all;
-use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures_util::{
+    FutureExt as _, StreamExt as _,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
 use openraft::{
     EntryPayload,
     async_runtime::watch::WatchReceiver,
@@ -92,7 +95,7 @@ impl Consensus {
         if let Some(members) = founding
             && let Err(reason) = self.found(members).await
         {
-            veil_env::warn!("no cluster was founded: {reason}; this node waits until it is added to one");
+            tracing::warn!("no cluster was founded: {reason}; this node waits until it is added to one");
         }
         let (id, mut metrics) = (*self.raft.node_id(), self.raft.server_metrics());
         let is_member = |record: Option<&MemberRecord>| record.is_some_and(|record| record.disk == self.disk);
@@ -367,7 +370,7 @@ impl Consensus {
                 Ok(identity) => return identity,
                 Err(reason) if !is_logged && began.elapsed() > FOUNDING_TIMEOUT => {
                     is_logged = true;
-                    veil_env::warn!("waiting for node {} before the cluster is founded: {reason}", member.id);
+                    tracing::warn!("waiting for node {} before the cluster is founded: {reason}", member.id);
                 }
                 Err(_) => {}
             }

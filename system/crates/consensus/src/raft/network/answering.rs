@@ -129,7 +129,7 @@ impl Consensus {
             true => format!("node {candidate} was restored from a copy, and has lost committed log entries"),
             false => self.promises.forbids(&asked.vote, asked.last_log_id, binding)?,
         };
-        veil_env::debug!("no vote for node {candidate}: {reason}");
+        tracing::debug!("no vote for node {candidate}: {reason}");
         Some(ClusterAnswer::Failed(reason))
     }
 

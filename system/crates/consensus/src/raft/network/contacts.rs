@@ -284,7 +284,7 @@ impl Contacts {
             match Connection::open(&*self.network, address, Link::Cluster, limit).await {
                 Ok(connection) => {
                     if self.evidence.lock().reach(id) {
-                        veil_env::info!(node = id, "reached again");
+                        tracing::info!(node = id, "reached again");
                     }
                     let _listed = Listed::enter(&self, id, &record, &connection);
                     (pause, failures) = (PAUSE_MIN, 0);
@@ -295,7 +295,7 @@ impl Contacts {
                 }
                 Err(error) => {
                     if is_refusal(&error) && self.evidence.lock().refuse(id) {
-                        veil_env::info!(node = id, %error, "not reached any more");
+                        tracing::info!(node = id, %error, "not reached any more");
                         self.news.send_replace(());
                     }
                     failures += 1;

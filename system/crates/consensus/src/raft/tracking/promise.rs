@@ -129,7 +129,7 @@ impl Promises {
             known.logged.remove(&id);
         } else if known.logged.insert(id) {
             // It may already have caught up, so that no alarm would be raised.
-            veil_env::warn!("node {id} reports that its data folder was restored from an older copy");
+            tracing::warn!("node {id} reports that its data folder was restored from an older copy");
         }
         if before.is_kept_by(state) {
             if known.broken.remove(&id).is_some() {
