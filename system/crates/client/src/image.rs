@@ -100,7 +100,7 @@ impl Client {
     ///
     /// If they differ from those that were sent, an earlier attempt was recorded: seal the image again with the
     /// returned key. Then embed it in its cover with the [permission block](Self::block).
-    /// `veil::user::LoggedIn::begin_seal` does all of this.
+    /// `LoggedIn::begin_photo` of `veil-user` does all of this.
     ///
     /// ```
     /// # use veil::{client::{Client, ClientError}, directory::SealedByOwner};

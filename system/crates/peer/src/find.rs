@@ -120,18 +120,6 @@ pub async fn newest_to_view(me: &LoggedIn) -> Result<Option<Named>, FindError> {
     Ok(Some(Named { image, title }))
 }
 
-/// The file in the user's library that holds an image.
-///
-/// # Errors
-/// If the library cannot be read.
-pub fn file_of(me: &LoggedIn, image: ImageId) -> Result<Option<PathBuf>, UserError> {
-    let library = Library::of(&me.home, &me.user)?;
-    if !library.exists() {
-        return Ok(None);
-    }
-    Ok(library.items()?.into_iter().find(|item| item.image == image).map(|item| item.path))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,7 +43,7 @@ pub use self::{
     },
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
-    find::{FindError, Named, file_of, find, newest_to_view},
+    find::{FindError, Named, find, newest_to_view},
     formats::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, PARTIAL_FORMAT},
     library::{
         Audience, Item, KeepError, Kept, Library, Stamp,

@@ -101,25 +101,6 @@ impl LoggedIn {
     }
 }
 
-/// The ids of all sealed images in a folder, sorted. Other files are ignored. Waits for up to `timeout` for a
-/// file that another program is changing.
-///
-/// # Errors
-/// If the folder or a sealed image cannot be read.
-pub fn sealed_images(folder: &Path, timeout: Duration) -> Result<Vec<ImageId>, UserError> {
-    let mut images = Vec::new();
-    for path in pictures(folder)? {
-        match Reading::open(&path, timeout).and_then(|copy| copy.read()) {
-            Ok(file) => images.push(file.block.unverified().image),
-            Err(CopyError::Seal(_)) => {}
-            Err(reason) => return Err(UserError::NotRead { path, reason }),
-        }
-    }
-    images.sort();
-    images.dedup();
-    Ok(images)
-}
-
 /// The regular files in a folder that may be sealed images, sorted by name. Reading others, such as a FIFO,
 /// could block.
 ///

@@ -72,14 +72,6 @@ fn reduced(original: &[u8], media: Media, side: u32) -> Result<Vec<u8>, PreviewE
     })
 }
 
-/// A file that every browser shows upright: the original if possible, otherwise a JPEG. This blocks.
-///
-/// # Errors
-/// If the photo has to be converted, and cannot be decoded.
-pub fn for_browser(original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
-    Screen { shows_avif: true }.picture(original)
-}
-
 /// A browser or viewer. All of them show JPEG, PNG, GIF and WebP.
 #[derive(Debug, Clone, Copy)]
 pub struct Screen {
@@ -108,7 +100,7 @@ impl Screen {
         }
     }
 
-    /// Like [`for_browser`].
+    /// A file that this screen shows upright: the original if possible, otherwise a JPEG. This blocks.
     pub fn picture(self, original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
         let about = Original::check(original)?;
         let turn = wait_if_huge(about);
@@ -171,7 +163,7 @@ mod tests {
     fn a_jpeg_has_an_upright_preview_and_goes_to_the_browser_as_it_is() {
         let jpeg = Bytes::from(on_its_side());
         assert_upright(&preview(&jpeg).unwrap());
-        assert_eq!(for_browser(&jpeg).unwrap(), (Media::Jpeg, jpeg));
+        assert_eq!(Screen { shows_avif: true }.picture(&jpeg).unwrap(), (Media::Jpeg, jpeg));
     }
 
     #[test]
@@ -185,7 +177,7 @@ mod tests {
             let file = Bytes::from(fs::read(folder.path().join(arguments[1])).unwrap());
             for file in [veil_photo::without_metadata(file.clone()).unwrap(), file] {
                 assert_upright(&preview(&file).unwrap());
-                match for_browser(&file).unwrap() {
+                match (Screen { shows_avif: true }).picture(&file).unwrap() {
                     (Media::Avif, shown) => assert_eq!(shown, file),
                     (_, shown) => assert_upright(&shown),
                 }
