@@ -1,6 +1,6 @@
 //! Everything that a run shows, computed once. Reports and figures only present it.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use crate::check::CheckReport;
 use loadgen_record::{
@@ -62,6 +62,14 @@ pub struct Assessment {
 }
 
 impl Assessment {
+    /// The operations for which plots have room. Tables and files have all.
+    pub fn busiest(&self) -> Vec<OperationId> {
+        let mut kinds: Vec<_> = self.by_operation.keys().copied().collect();
+        kinds.sort_by_key(|kind| Reverse(self.by_operation[kind].offered));
+        kinds.truncate(20);
+        kinds
+    }
+
     /// Throughput and latency against the offered load.
     pub fn curve(&self) -> Curve {
         Curve::of(&[&self.load.steps])

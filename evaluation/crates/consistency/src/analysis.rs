@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::{Diagnosis, Type};
+use crate::Type;
 
 /// Maximum number of operations that a text or a drawing shows.
 pub(crate) const MAX_DRAWN: usize = 24;
@@ -163,4 +163,24 @@ impl fmt::Display for Anomaly {
             more => write!(out, "\n  and {more} more"),
         }
     }
+}
+
+/// What a checker knows about an [`Anomaly`] besides its name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Diagnosis {
+    /// A more exact name, such as `Stale read`.
+    pub variant: Option<&'static str>,
+    /// The acknowledged write that is gone.
+    pub lost_write: Option<LostWrite>,
+    /// The operations whose answers are wrong. Empty if several contradict each other, and any may be the wrong one.
+    pub wrong_answers: Vec<Operation>,
+}
+
+/// One of the operations of an anomaly.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostWrite {
+    /// Its [`start_index`](Operation::start_index).
+    pub start_index: u64,
+    /// Its function.
+    pub f: String,
 }

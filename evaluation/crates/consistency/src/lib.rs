@@ -7,7 +7,6 @@ mod analysis;
 mod bank;
 mod counter;
 mod cycles;
-mod diagnosis;
 mod findings;
 mod history;
 mod isolation;
@@ -30,8 +29,7 @@ pub mod wgl;
 mod write;
 
 pub use self::{
-    analysis::{Analysis, Anomaly, Dependency, Edge, Operation, Validity},
-    diagnosis::{Diagnosis, LostWrite},
+    analysis::{Analysis, Anomaly, Dependency, Diagnosis, Edge, LostWrite, Operation, Validity},
     history::{Event, History, HistoryError, Type},
     isolation::Isolation,
     model::Model,

@@ -4,6 +4,7 @@
 pub mod absences;
 mod bug_report;
 mod cause;
+mod cells;
 pub mod ci;
 pub mod csv;
 pub mod document;

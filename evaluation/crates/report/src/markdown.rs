@@ -9,6 +9,7 @@ use loadgen_record::{
     read::{RunDirectory, escape::line},
 };
 
+pub use crate::cells::{plain, row};
 use crate::{
     environment::{self, LogCell, NodeColumns},
     stages,
@@ -259,37 +260,6 @@ pub fn table(out: &mut String, names: &[&str], text: usize) {
     row(out, &names.iter().map(|n| (*n).to_owned()).collect::<Vec<_>>());
     let rule: Vec<&str> = (0..names.len()).map(|i| if i < text { "---" } else { "---:" }).collect();
     let _ = writeln!(out, "| {} |", rule.join(" | "));
-}
-
-/// One row of a table. The cells are Markdown already.
-pub fn row(out: &mut String, cells: &[String]) {
-    let _ = writeln!(out, "| {} |", cells.join(" | "));
-}
-
-/// Text on one line, in which nothing is markup, a link, or the end of a cell.
-pub fn plain(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut before = ' ';
-    let text = line(text);
-    let mut rest = text.chars().peekable();
-    while let Some(c) = rest.next() {
-        let in_word = before.is_alphanumeric() && rest.peek().is_some_and(|after| after.is_alphanumeric());
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            // As numeric references: a backslash before these characters is ambiguous.
-            '|' | '\\' | '@' => out.push_str(&format!("&#{};", u32::from(c))),
-            // An address would become a link automatically.
-            ':' if rest.peek() == Some(&'/') => out.push_str("&#58;"),
-            '.' if out.to_ascii_lowercase().ends_with("www") => out.push_str("&#46;"),
-            '*' | '`' | '[' | ']' | '~' | '#' | '$' => out.extend(['\\', c]),
-            '_' if !in_word => out.extend(['\\', c]),
-            c => out.push(c),
-        }
-        before = c;
-    }
-    out
 }
 
 /// Text as code, on one line, in a cell or outside of one.

@@ -4,7 +4,11 @@ use evaluation_analysis::verdict::Verdict;
 use loadgen_record::quantity::thousands;
 use maud::{Markup, html};
 
-use crate::{figure, markdown, page::mark, terminal};
+use crate::{
+    cells::{self, plain, row},
+    figure,
+    page::mark,
+};
 
 /// A table with a header.
 #[derive(Debug, Default)]
@@ -71,8 +75,8 @@ impl Cell {
 
     fn markdown(&self) -> String {
         match &self.style {
-            Style::Interval(interval) => markdown::plain(&format!("{} ({interval})", self.text)),
-            _ => markdown::plain(&self.text),
+            Style::Interval(interval) => plain(&format!("{} ({interval})", self.text)),
+            _ => plain(&self.text),
         }
     }
 
@@ -121,17 +125,17 @@ impl Table {
     pub fn text(&self) -> String {
         let head = Vec::from_iter(self.columns.iter().map(|(name, _)| name.clone()));
         let rows = self.rows.iter().map(|cells| cells.iter().map(|cell| cell.text.clone()).collect());
-        terminal::table(&Vec::from_iter([head].into_iter().chain(rows)))
+        cells::table(&Vec::from_iter([head].into_iter().chain(rows)))
     }
 
     pub(crate) fn markdown(&self) -> String {
         let mut out = String::new();
-        let names = Vec::from_iter(self.columns.iter().map(|(name, _)| markdown::plain(name)));
-        markdown::row(&mut out, &names);
+        let names = Vec::from_iter(self.columns.iter().map(|(name, _)| plain(name)));
+        row(&mut out, &names);
         let rule = |(_, column): &(_, Column)| if *column == Column::Number { "---:" } else { "---" };
-        markdown::row(&mut out, &Vec::from_iter(self.columns.iter().map(rule).map(str::to_owned)));
+        row(&mut out, &Vec::from_iter(self.columns.iter().map(rule).map(str::to_owned)));
         for cells in &self.rows {
-            markdown::row(&mut out, &Vec::from_iter(cells.iter().map(Cell::markdown)));
+            row(&mut out, &Vec::from_iter(cells.iter().map(Cell::markdown)));
         }
         out
     }

@@ -72,14 +72,6 @@ pub fn errors(assessment: &Assessment, most: usize, names: OperationNames) -> Ta
     })
 }
 
-/// The operations for which plots have room. Tables and files have all.
-pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
-    let mut kinds: Vec<_> = assessment.by_operation.keys().copied().collect();
-    kinds.sort_by_key(|kind| Reverse(assessment.by_operation[kind].offered));
-    kinds.truncate(20);
-    kinds
-}
-
 /// The figures of one kind of request, or of all, after the warm-up.
 pub(crate) struct Request<'a> {
     pub(crate) name: &'static str,

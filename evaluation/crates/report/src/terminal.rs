@@ -12,7 +12,8 @@ use std::{
 use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
 use loadgen_record::read::{RunDirectory, escape::line};
 
-use crate::{figure, file, finding, traffic, words};
+pub use crate::cells::table;
+use crate::{cells::indented, figure, file, finding, traffic, words};
 
 /// The width of the summary, columns.
 const WIDTH: usize = 100;
@@ -148,15 +149,4 @@ fn wrap(mut text: &str, width: usize) -> Vec<String> {
     }
     lines.push(format!("{indent}{text}"));
     lines
-}
-
-/// Cells in columns that are as wide as their widest cell. What does not fit 100 columns follows in further blocks.
-pub fn table(rows: &[impl AsRef<[String]>]) -> String {
-    let rows: Vec<Vec<String>> =
-        rows.iter().map(|row| row.as_ref().iter().map(|cell| line(cell)).collect()).collect();
-    indented(&loadgen_console::table::fitted(&rows, |_| false))
-}
-
-fn indented(lines: &[String]) -> String {
-    Vec::from_iter(lines.iter().map(|text| format!("  {text}").trim_end().to_owned())).join("\n")
 }

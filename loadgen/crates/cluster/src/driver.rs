@@ -21,10 +21,25 @@ use crate::{
     error::LocalError,
     evidence::Observation,
     link::{DirectedLink, Shape, Traffic},
-    operator::Operator,
+    operator::Action,
     pool::Launcher,
     supervision::Supervision,
 };
+
+/// Administers a system.
+pub trait Operator: Send + Sync {
+    /// Performs an action. One that the system does not need succeeds.
+    fn perform(&self, action: Action, node: NodeId) -> DriverFuture<'_>;
+
+    /// Whether an empty node is known to get its data back from the others.
+    fn can_replace(&self) -> bool;
+
+    /// Starts a node whose data was deleted, and has the others take it in.
+    fn rejoin<'a>(&'a self, cluster: &'a dyn Cluster, node: NodeId) -> DriverFuture<'a>;
+
+    /// What the fault of this name, and membership changes, have done at a node since the last call.
+    fn take_effects(&self, fault: &str, node: NodeId) -> Vec<Observation>;
+}
 
 /// Starts, ends and slows nodes.
 pub trait NodeControl {

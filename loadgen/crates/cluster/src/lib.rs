@@ -25,8 +25,8 @@ pub mod work;
 
 pub use driver::{
     CallControl, ClockControl, Cluster, Containers, DIRECT, Description, DiskControl, LinkControl,
-    MachineControl, NodeControl, NodeState, NodeStates, PROXIED, PROXIED_TO_HOSTS, PROXIED_UNFILTERED,
-    ProgramControl, Usage, WrongClock,
+    MachineControl, NodeControl, NodeState, NodeStates, Operator, PROXIED, PROXIED_TO_HOSTS,
+    PROXIED_UNFILTERED, ProgramControl, Usage, WrongClock,
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{

@@ -1,9 +1,5 @@
 //! What an operator does through a system's own interfaces. It needs no control of the nodes' processes.
 
-use veil_types::NodeId;
-
-use crate::{Cluster, DriverFuture, evidence::Observation};
-
 /// An action that concerns one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
@@ -38,19 +34,4 @@ impl Action {
             Self::Join => "join",
         }
     }
-}
-
-/// Administers a system.
-pub trait Operator: Send + Sync {
-    /// Performs an action. One that the system does not need succeeds.
-    fn perform(&self, action: Action, node: NodeId) -> DriverFuture<'_>;
-
-    /// Whether an empty node is known to get its data back from the others.
-    fn can_replace(&self) -> bool;
-
-    /// Starts a node whose data was deleted, and has the others take it in.
-    fn rejoin<'a>(&'a self, cluster: &'a dyn Cluster, node: NodeId) -> DriverFuture<'a>;
-
-    /// What the fault of this name, and membership changes, have done at a node since the last call.
-    fn take_effects(&self, fault: &str, node: NodeId) -> Vec<Observation>;
 }

@@ -15,8 +15,8 @@ use veil_types::settings::Route;
 use veil_types::{Member, NodeId};
 
 use crate::{
-    DriverError, Host, LinkNeeds, NodeLimits, NodeStates, ProgramStage, access::NodeAccess, launch::Launch,
-    link::Shape, operator::Operator, retention::Retention,
+    DriverError, Host, LinkNeeds, NodeLimits, NodeStates, Operator, ProgramStage, access::NodeAccess,
+    launch::Launch, link::Shape, retention::Retention,
 };
 
 /// The address of the link proxy for clients. One that also connects from it spares the proxy the search for its process.

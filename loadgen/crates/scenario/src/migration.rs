@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use toml::de::{DeTable, DeValue};
 use veil_types::text::folded;
 
-use crate::{UserSystem, When, client::NamedRequests, fault::FaultKind};
+use crate::{UserSystem, When, client::NamedRequests};
 
 /// The most operations that a run had up to 0.1.3. The rarest requests shared the last one.
 const MAX_OPERATIONS: usize = 20;
@@ -49,11 +49,6 @@ fn mentioned_operations(file: &DeTable) -> Vec<String> {
     let limits = value("pass", "limits").and_then(DeValue::as_array).into_iter().flatten();
     let limited = limits.filter_map(|limit| limit.get_ref().as_str()?.split('.').next());
     mix.map(|name| &**name.get_ref()).chain(limited).map(folded).collect()
-}
-
-/// Whether a built-in fault gives way to one of the user's with its name, as those do that came after 0.1.4.
-pub(crate) fn may_be_redefined(fault: &FaultKind) -> bool {
-    fault.capability().is_of_messages()
 }
 
 #[cfg(test)]

@@ -9,7 +9,11 @@ use crate::{
     node,
     node::actions,
     rules::{checks, data, logs},
-    tables::{self, chaos, cluster, fault, hosts, hunt, load, pass, system},
+    tables::{
+        self, chaos,
+        cluster::{self, system},
+        fault, hosts, hunt, load, pass,
+    },
     workload,
 };
 

@@ -3,10 +3,7 @@
 use std::future::ready;
 
 use loadgen_cluster::{
-    Cluster, DriverError, DriverFuture,
-    error::LocalError,
-    evidence::Observation,
-    operator::{Action, Operator},
+    Cluster, DriverError, DriverFuture, Operator, error::LocalError, evidence::Observation, operator::Action,
     spec::NodeSpec,
 };
 use tokio::time::Instant;

@@ -4,10 +4,9 @@ use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    DriverError, NodePrograms,
+    DriverError, NodePrograms, Operator,
     access::NodeAccess,
     link::Shape,
-    operator::Operator,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Ready, Routing, Runtime},
 };
 use loadgen_drivers::{Processes, routes::PROBE_TIMEOUT};

@@ -1,6 +1,6 @@
 //! Finds images by id or title, and the newest one that the user can view.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::collections::BTreeSet;
 
 use veil_client::ClientError;
 use veil_directory::Listing;

@@ -160,7 +160,7 @@ fn versions(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
 
 /// The load, and the faults up to the finding.
 fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: &Setup) -> Vec<String> {
-    let each = crate::tables::busiest(assessment).into_iter().filter_map(|kind| {
+    let each = assessment.busiest().into_iter().filter_map(|kind| {
         Some(format!(
             "{} {}",
             thousands(assessment.by_operation.get(&kind)?.offered),

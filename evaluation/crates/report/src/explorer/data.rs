@@ -208,11 +208,8 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
     let of_kind = |(kind, tally): (&OperationId, &Tally)| {
         (*kind, Counts::new(run.scenario.operation_name(*kind), tally, columns, column_s, run.precision()))
     };
-    let mut kinds: BTreeMap<OperationId, Counts> = crate::tables::busiest(assessment)
-        .iter()
-        .map(|kind| (kind, &assessment.by_operation[kind]))
-        .map(of_kind)
-        .collect();
+    let mut kinds: BTreeMap<OperationId, Counts> =
+        assessment.busiest().iter().map(|kind| (kind, &assessment.by_operation[kind])).map(of_kind).collect();
     // The only kind has the figures of all.
     let only = if assessment.by_operation.len() == 1 { kinds.pop_first() } else { None };
     for operation in run.rows() {

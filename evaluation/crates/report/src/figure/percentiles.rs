@@ -79,7 +79,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
 /// A line for each of the busiest named requests, in panels of as many as have their own colours.
 fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     const IN_A_PANEL: usize = 5;
-    let busiest = crate::tables::busiest(assessment);
+    let busiest = assessment.busiest();
     let named = run.scenario.operation_names().own().filter(|(kind, _)| busiest.contains(kind));
     let tallies =
         named.filter_map(|(kind, name)| Some((name, &assessment.load.by_operation.get(&kind)?.due)));

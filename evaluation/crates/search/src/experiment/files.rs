@@ -8,12 +8,9 @@ use evaluation_report::{
 };
 
 use super::{
-    report::Made,
+    report::{FIGURES, Made},
     table::{Row, name},
 };
-
-/// The figures of each combination.
-pub(super) const FIGURES: &str = "experiment.csv";
 
 /// The name and the content of each file.
 pub(super) fn tables(made: &Made) -> [(&'static str, String); 5] {

@@ -15,10 +15,10 @@ use evaluation_report::{
 use loadgen_record::quantity::counted;
 use maud::html;
 
-use super::{
-    files,
-    table::{self, Measured, Row},
-};
+use super::table::{self, Measured, Row};
+
+/// The file with the figures of each combination.
+pub(super) const FIGURES: &str = "experiment.csv";
 
 /// The report of an experiment.
 #[derive(Debug)]
@@ -95,7 +95,7 @@ impl Made {
     /// The report as text for a terminal.
     pub(super) fn text(&self) -> String {
         let plot = figure::answer(&self.lines()).map(|(plot, _)| plot);
-        self.render(Format::Terminal, &[]) + &terminal::files(plot, files::FIGURES, &self.html)
+        self.render(Format::Terminal, &[]) + &terminal::files(plot, FIGURES, &self.html)
     }
 
     /// The report for people. A page begins with the first of the `figures`.

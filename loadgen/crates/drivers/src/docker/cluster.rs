@@ -10,14 +10,13 @@ use crate::fabric::Fabric;
 use futures_util::future::{BoxFuture, join_all};
 use loadgen_cluster::{
     CallControl, ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError,
-    DriverFuture, MemberKind, NodeLimits, NodeStates, ProgramControl, Usage,
+    DriverFuture, MemberKind, NodeLimits, NodeStates, Operator, ProgramControl, Usage,
     access::NodeAccess,
     compose::MissingPart,
     disk::FaultyDisks,
     error::LocalError,
     evidence::Observation,
     exec::Exec,
-    operator::Operator,
     pool::Launcher,
     spec::{Blueprint, NodeSpec, Placement},
     supervision::Supervision,

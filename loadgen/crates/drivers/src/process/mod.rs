@@ -16,14 +16,13 @@ use std::{
 
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    CallControl, ClockControl, Cluster, Crash, Description, DriverError, DriverFuture, NodeStates,
+    CallControl, ClockControl, Cluster, Crash, Description, DriverError, DriverFuture, NodeStates, Operator,
     ProgramControl, Usage,
     access::NodeAccess,
     disk::FaultyDisks,
     error::{Explanation, LocalError, at_path},
     evidence::Observation,
     launch::Launch,
-    operator::Operator,
     sdk,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Routing},
     supervision::Supervision,

@@ -74,7 +74,8 @@ pub(super) fn read(node: &Section) -> Result<Vec<ActionCommand>, Invalid> {
     }
     // A copy of the scenario has them sorted, and must draw the same schedule.
     faults.sort_by(|a, b| a.key().cmp(b.key()));
-    let mut taken = FaultKind::names(|kind| !crate::migration::may_be_redefined(kind));
+    // Faults of messages give way to the user's own, since stored scenarios may use their names.
+    let mut taken = FaultKind::names(|kind| !kind.capability().is_of_messages());
     for item in faults {
         let name = fault_name(&item, item.name_in(&table), &taken)?;
         taken.push(name);

@@ -10,7 +10,6 @@ pub(crate) mod load;
 mod matrix;
 mod mix;
 pub(crate) mod pass;
-pub(crate) mod system;
 mod target;
 
 use std::collections::BTreeMap;
@@ -97,7 +96,7 @@ impl Scenario {
         let cluster = cluster::read(&ClusterKeys::within(&root, "cluster")?, described)?;
         let section = LoadKeys::within(&root, "load")?;
         let load = load::read(&section, &cluster)?;
-        system::suits_load(&cluster.system, &load, &section)?;
+        cluster::system::suits_load(&cluster.system, &load, &section)?;
         let faults = fault::faults(root.fault(), &load, &cluster)?;
         let chaos = match root.chaos() {
             Some(item) if faults.is_empty() => {

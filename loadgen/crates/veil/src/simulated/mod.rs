@@ -27,10 +27,10 @@ use crate::{
 };
 use loadgen_cluster::{
     ClockControl, Cluster, Crash, Description, DiskControl, DriverError, MachineControl, NodeControl,
+    Operator,
     access::NodeAccess,
     evidence::Observation,
     link::{Links, OUTSIDE, Quality},
-    operator::Operator,
 };
 
 use self::{

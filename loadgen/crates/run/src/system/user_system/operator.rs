@@ -12,13 +12,13 @@ use std::{
 
 use loadgen_client::Leaders;
 use loadgen_cluster::{
-    Cluster, DriverError, DriverFuture,
+    Cluster, DriverError, DriverFuture, Operator,
     error::{LocalError, at_path},
     evidence::Observation,
     launch::{Launch, Supervisor},
     log::Log,
     mask::Mask,
-    operator::{Action, Operator},
+    operator::Action,
 };
 use loadgen_scenario::{UserSystem, node::ActionCommand};
 use parking_lot::Mutex;

@@ -10,10 +10,9 @@ use std::{
 use futures_util::future::BoxFuture;
 use loadgen_client::Leaders;
 use loadgen_cluster::{
-    Cluster, Description, DriverError, DriverFuture, LinkControl, NodeControl, NodeStates,
+    Cluster, Description, DriverError, DriverFuture, LinkControl, NodeControl, NodeStates, Operator,
     access::NodeAccess,
     link::{DirectedLink, Shape},
-    operator::Operator,
 };
 use loadgen_scenario::node::Endpoint;
 use tokio::time::{Instant, sleep, timeout};

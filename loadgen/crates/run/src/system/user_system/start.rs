@@ -8,12 +8,11 @@ use std::{
 
 use loadgen_client::{ClientOptions, Leaders, Op, SystemClient};
 use loadgen_cluster::{
-    Cluster, DriverError, NodeStates, ProgramStage,
+    Cluster, DriverError, NodeStates, Operator, ProgramStage,
     access::NodeAccess,
     error::{LocalError, at_path},
     log::Log,
     mask::Mask,
-    operator::Operator,
     retention::Retention,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::cluster::ClusterKeys;
+use super::ClusterKeys;
 use crate::{
     BuiltInServer, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings,
     MariaDbUpdate, System, UserSystem, VeilSettings,

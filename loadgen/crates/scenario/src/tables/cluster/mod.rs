@@ -1,14 +1,13 @@
 //! `[cluster]`.
 
+pub(crate) mod system;
+
 use std::{path::PathBuf, time::Duration};
 
 use humantime::format_duration;
 use veil_types::settings::{Detection, ElectionTiming, MAX_ADDED_DELAY, invalid_timeout};
 
-use super::{
-    hosts::{HostKeys, hosts},
-    system,
-};
+use super::hosts::{HostKeys, hosts};
 use crate::{
     Cluster, Coordinator, Database, Distance, Driver, Host, NodeLimits, NodePrograms, Policy, SlowDisk,
     System, UserSystem, VeilSettings,
