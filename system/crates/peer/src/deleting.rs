@@ -50,7 +50,8 @@ impl fmt::Display for Loss {
             ),
             Self::Final(count) => write!(
                 f,
-                "{} could not be undeleted: this disk is full, and no keeper is known to have a copy",
+                "{} could not be undeleted: the cluster is older than 0.2.0 or this disk is full, and no keeper is known to \
+                 have a copy",
                 photos(count)
             ),
             Self::Unlisted(count) => write!(

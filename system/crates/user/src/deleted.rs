@@ -35,7 +35,7 @@ impl LoggedIn {
     }
 
     /// Stores what undoes the deletion of these own images. Returns those for which that is not possible, because the
-    /// disk is full.
+    /// cluster runs 0.1.6 or the disk is full.
     ///
     /// # Errors
     /// If the cluster refuses or does not answer.

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use tokio::io::AsyncWriteExt;
 use veil_client::{Client, ClientError};
 use veil_consensus::{
     DiskId,
     raft::{RecoverError, Survivor},
 };
-use veil_env::disk::Folder;
+use veil_env::{disk::Folder, network::Network};
 use veil_node::RaftConfig;
 use veil_wire::client::MemberError;
 
@@ -166,4 +167,22 @@ async fn a_folder_that_a_cluster_cannot_be_recovered_from_is_refused() {
     assert!(refused(1).contains("is already the only voter"), "{}", refused(1));
     let of_another = Survivor::open(2, Arc::new(Folder::create(cluster.disks[&1].path()).unwrap()));
     assert!(matches!(of_another, Err(RecoverError::NoVoter { node: 2 })));
+}
+
+#[test_support::simulated]
+async fn a_member_that_answers_with_an_old_program_is_not_lost() {
+    let mut cluster = Cluster::start(3, RaftConfig::default()).await;
+    register_many(&cluster, &cluster.client(), 0..1).await;
+    for id in 1..=3 {
+        cluster.stop_node(id).await;
+    }
+    let mut listener = cluster.network.listen(&member(2).cluster).await.unwrap();
+    let old_program = async {
+        let (mut stream, _) = listener.accept().await.unwrap().0.await.unwrap();
+        stream.write_all(b"\0\0\0\x06VEIL\x0c\x01").await.unwrap();
+        stream
+    };
+    let survivor = open(&cluster, 1).unwrap();
+    let (living, _stream) = tokio::join!(survivor.living(&cluster.network), old_program);
+    assert_eq!(living, [member(2)]);
 }

@@ -12,8 +12,7 @@ use veil_types::VersionRange;
 /// 6. Revocations and blocks that also end views through groups, views that a restore holds, and the record of deletions.
 pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 6 };
 
-/// The cluster version of the previous release. Lower ones are only replayed: a cluster takes no changes before it has risen
-/// to this one.
+/// The cluster version of the previous release. Clients' commands wait until a cluster has risen to it.
 pub const PREVIOUS_CLUSTER_VERSION: u16 = 5;
 
 /// The cluster has a version that this program does not support.

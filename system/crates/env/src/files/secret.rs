@@ -99,11 +99,10 @@ fn beside(path: &Path, text: &str, mode: u32) -> io::Result<TemporaryFile> {
     Ok(beside)
 }
 
-/// Reads a file that [`create`] has written.
+/// Reads a file that [`create`] has written. Damaged bytes become U+FFFD, so that the caller can name the damage or do without
+/// the file.
 pub fn read(file: &File, path: &Path) -> Result<String, FileError> {
-    text::take(file, LIMIT)
-        .and_then(|bytes| Ok(veil_types::text::decode_lines(&bytes)?))
-        .map_err(FileError::at(path))
+    Ok(veil_types::text::decode_lossy(&text::take(file, LIMIT).map_err(FileError::at(path))?))
 }
 
 #[cfg(test)]

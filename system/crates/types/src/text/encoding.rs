@@ -22,11 +22,9 @@ pub(super) enum Cause {
     Zero,
     #[error("the typographic character {0} (U+{code:04X}) is not TOML; type plain quotes, dashes and spaces", code = u32::from(*.0))]
     Typographic(char),
-    #[error("{BEGIN}must be at the start of a line")]
+    #[error("BEGIN must follow five plain hyphens at the start of a line")]
     MisplacedPem,
 }
-
-const BEGIN: &str = "-----BEGIN ";
 
 impl NotText {
     pub(super) fn at(text: &str, offset: usize, cause: Cause) -> Self {
@@ -62,17 +60,31 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
 /// # Errors
 /// Those of [`decode`].
 pub fn decode_lines(bytes: &[u8]) -> Result<String, NotText> {
-    Ok(decode(bytes)?.replace("\r\n", "\n").replace('\r', "\n"))
+    Ok(with_line_feeds(&decode(bytes)?))
+}
+
+/// Like [`decode_lines`], with U+FFFD for what is no text. For files that Veil has written, in which that is damage.
+pub fn decode_lossy(bytes: &[u8]) -> String {
+    with_line_feeds(&UTF_8.decode(bytes).0)
+}
+
+fn with_line_feeds(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
 }
 
 /// The text of a PEM file.
 ///
 /// # Errors
-/// Also if a block is indented or joined to the one before, because parsers would skip it silently.
+/// Also if a block is indented, joined to the one before, or has typographic dashes, because parsers would skip it silently.
 pub fn decode_pem(bytes: &[u8]) -> Result<String, NotText> {
     let text = decode_lines(bytes)?;
-    match text.match_indices(BEGIN).find(|(at, _)| *at > 0 && !text[..*at].ends_with('\n')) {
-        Some((offset, _)) => Err(NotText::at(&text, offset, Cause::MisplacedPem)),
+    // Word processors turn the hyphens into dashes.
+    let is_dash = |c| matches!(c, '-' | '\u{2010}'..='\u{2015}' | '\u{2212}');
+    let mut blocks =
+        text.match_indices("BEGIN ").map(|(at, _)| at).filter(|at| text[..*at].ends_with(is_dash));
+    let is_misplaced = |at: &usize| text[..*at].rsplit('\n').next() != Some("-----");
+    match blocks.find(is_misplaced) {
+        Some(offset) => Err(NotText::at(&text, offset, Cause::MisplacedPem)),
         None => Ok(text),
     }
 }
@@ -135,11 +147,16 @@ mod tests {
     fn no_block_of_pem_is_skipped_silently() {
         let block = "-----BEGIN X509 CRL-----\nAB+/\n-----END X509 CRL-----\n";
         assert_eq!(decode_pem(block.repeat(2).as_bytes()).unwrap(), block.repeat(2));
-        for (text, place) in
-            [(format!("  {block}"), "line 1, column 3"), (block.trim_end().repeat(2), "line 3, column 23")]
-        {
+        for (text, place) in [
+            (format!("  {block}"), "line 1, column 8"),
+            (block.trim_end().repeat(2), "line 3, column 28"),
+            (block.replace("--", "\u{2014}"), "line 1, column 4"),
+        ] {
             let refused = decode_pem(text.as_bytes()).unwrap_err().to_string();
-            assert_eq!(refused, format!("{place}: -----BEGIN must be at the start of a line"));
+            assert_eq!(
+                refused,
+                format!("{place}: BEGIN must follow five plain hyphens at the start of a line")
+            );
         }
     }
 }

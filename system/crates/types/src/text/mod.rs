@@ -7,7 +7,7 @@ mod toml;
 use unicode_normalization::UnicodeNormalization as _;
 
 pub use self::{
-    encoding::{NotText, decode, decode_lines, decode_pem, line_to_append},
+    encoding::{NotText, decode, decode_lines, decode_lossy, decode_pem, line_to_append},
     toml::decode_toml,
 };
 

@@ -86,8 +86,10 @@ mod tests {
         assert_eq!(fs::read_to_string(&path).unwrap(), "ab".repeat(32) + "\n");
         assert_eq!(test_support::mode(&path), 0o600);
         assert_eq!(me.content_key(image).unwrap(), Some(ContentKey::from_bytes([0xab; 32])));
-        fs::write(&path, "ab").unwrap();
-        assert_eq!(me.content_key(image).unwrap(), None);
+        for damaged in [&b"ab"[..], &[0; 65], &[0xe9; 65]] {
+            fs::write(&path, damaged).unwrap();
+            assert_eq!(me.content_key(image).unwrap(), None);
+        }
         me.forget_content_key(image).unwrap();
         me.forget_content_key(image).unwrap();
         assert!(!path.exists());

@@ -16,6 +16,7 @@ use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
 use veil_directory::{Command, Refusal, extension::hold::OldViews, legacy::FirstDirectory};
 use veil_env::{disk::Disk, network::Network};
 use veil_types::{Member, NodeId};
+use veil_wire::{connection::CallError, frame::WireError};
 
 use crate::raft::{
     error::OpenError,
@@ -179,8 +180,14 @@ impl Survivor {
     pub async fn living(&self, network: &dyn Network) -> Vec<Member> {
         let asking = self.others.iter().map(async |record| {
             let answer = super::identity::greet(network, &record.member.cluster).await;
-            let lives = matches!(answer, Ok(ClusterAnswer::Identity(NodeIdentity { node, disk, .. }))
-                if node == record.member.id && disk == record.disk);
+            let lives = match answer {
+                Ok(ClusterAnswer::Identity(NodeIdentity { node, disk, .. })) => {
+                    node == record.member.id && disk == record.disk
+                }
+                // A program that is too old to say who it is may be that member.
+                Err(CallError::Connect { source: WireError::TooOld { .. }, .. }) => true,
+                _ => false,
+            };
             lives.then(|| record.member.clone())
         });
         futures_util::future::join_all(asking).await.into_iter().flatten().collect()
