@@ -178,8 +178,15 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors, run.scenario.operation_names()).as_bytes())?;
-    if let Some(original) = run.original.as_ref().filter(|_| !folder.has(file::ORIGINAL_SUMMARY)) {
+    if let Some(original) = &run.original {
         folder.put(file::ORIGINAL_SUMMARY, original.text.as_bytes())?;
+    } else if run.manifest.version != env!("CARGO_PKG_VERSION")
+        && !folder.has(file::ORIGINAL_SUMMARY)
+        && let Ok(bytes) = untrusted::read(&summary, OriginalSummary::MAX_BYTES)
+        && serde_json::from_slice::<serde::de::IgnoredAny>(&bytes).is_err()
+    {
+        // It is damaged, but this version cannot write it again.
+        folder.put(file::ORIGINAL_SUMMARY, &bytes)?;
     }
     folder.put(file::SUMMARY, summary_json(run, assessment).as_bytes())?;
     let episodes = episodes(run, &assessment.failovers);

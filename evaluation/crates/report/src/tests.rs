@@ -96,6 +96,22 @@ fn the_original_summary_is_kept_once_and_every_format_has_its_verdict_and_what_w
 }
 
 #[test]
+fn the_original_summary_is_kept_although_it_or_its_copy_is_damaged() {
+    let (mut run, records) = SyntheticRun::leader_kill().run_and_records();
+    run.manifest.version = "0.1.6".to_owned();
+    for (summary, copy) in [(r#"{ "format": 2, "verdict": "fail" }"#, Some("")), ("\u{feff}{ \"verd", None)] {
+        let folder = tempfile::tempdir().unwrap();
+        evaluation_synthetic::write(folder.path(), &run, &records);
+        std::fs::write(folder.path().join(file::SUMMARY), summary).unwrap();
+        if let Some(copy) = copy {
+            std::fs::write(folder.path().join(file::ORIGINAL_SUMMARY), copy).unwrap();
+        }
+        make(folder.path()).and_then(|_| make(folder.path())).unwrap();
+        assert_eq!(read(&folder, file::ORIGINAL_SUMMARY), summary);
+    }
+}
+
+#[test]
 fn a_run_of_this_version_has_no_original_summary() {
     let (run, records) = SyntheticRun::leader_kill().run_and_records();
     let folder = tempfile::tempdir().unwrap();

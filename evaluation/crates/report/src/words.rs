@@ -89,13 +89,13 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
 }
 
 /// The verdict that another version of the program gave the run.
-pub(crate) fn original_verdict(run: &RunDirectory) -> Option<String> {
+pub fn original_verdict(run: &RunDirectory) -> Option<String> {
     let OriginalSummary { verdict, version, .. } = run.original.as_ref()?;
     Some(format!("the verdict of Veil {version} was {verdict}; see {}", OriginalSummary::FILE))
 }
 
 /// What runs record today, and this one did not.
-pub(crate) fn not_recorded(run: &RunDirectory) -> Option<String> {
+pub fn not_recorded(run: &RunDirectory) -> Option<String> {
     let each = Vec::from_iter(run.not_recorded.iter().map(|what| what.words()));
     (!each.is_empty()).then(|| format!("not recorded: {}", each.join("; ")))
 }

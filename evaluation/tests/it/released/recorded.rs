@@ -12,6 +12,7 @@
 //! | `system` | the folder in which these commands ran |
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::{Command, Output},
@@ -92,6 +93,28 @@ fn scenario(text: &str) -> Value {
     scenario
 }
 
+/// The paths of the fields of JSON. The first element stands for a list.
+fn fields(value: &Value) -> BTreeSet<String> {
+    let within = |(name, value): (&String, &Value)| {
+        Vec::from_iter(fields(value).iter().map(|inner| format!("{name}.{inner}")).chain([name.clone()]))
+    };
+    match value {
+        Value::Object(all) => all.iter().flat_map(within).collect(),
+        Value::Array(all) => all.first().map(fields).unwrap_or_default(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// The fields or columns of a file.
+fn names_in(file: &Path) -> BTreeSet<String> {
+    let text = fs::read_to_string(file).unwrap();
+    match file.extension().unwrap().to_str().unwrap() {
+        "json" => fields(&text.parse().unwrap()),
+        "toml" => fields(&scenario(&text)),
+        _ => text.lines().next().unwrap().split(',').map(str::to_owned).collect(),
+    }
+}
+
 /// A key that a scenario gains or loses changes its run.
 fn assert_same(recorded: &Path, now: &Scenario) {
     let mut then = scenario(&fs::read_to_string(recorded).unwrap());
@@ -101,11 +124,11 @@ fn assert_same(recorded: &Path, now: &Scenario) {
 }
 
 #[test]
-fn every_archived_run_opens_whole_and_no_failure_becomes_a_pass() {
+fn every_archived_run_opens_whole_and_has_its_verdict() {
     for recorded in ARCHIVES.map(Recorded::unpack) {
         for summary in recorded.all("summary.json") {
             let now = assert_opens_whole(summary.parent().unwrap());
-            assert!(now["verdict"] != "pass" || now["original"]["verdict"] != "fail", "{summary:?}");
+            assert_eq!(now["verdict"], now["original"]["verdict"], "{summary:?}");
         }
     }
 }
@@ -228,7 +251,7 @@ fn recorded_learned_rules_and_their_finding_still_run() {
 
 #[test]
 #[ignore = "slow: a hunt and a replay"]
-fn an_accepted_finding_stays_accepted() {
+fn an_accepted_finding_stays_accepted_and_searches_print_the_recorded_fields() {
     if !has_python() {
         return;
     }
@@ -236,6 +259,8 @@ fn an_accepted_finding_stays_accepted() {
     for (case, fails) in [("search-accept", false), ("search-replay", true)] {
         let (_folder, output) = recorded.repeat(case);
         assert_eq!(output.status.code() == Some(1), fails, "{output:?}");
+        let now = fields(&serde_json::from_slice(&output.stdout).unwrap());
+        assert_eq!(&names_in(&recorded.at(case).join("printed.json")) - &now, BTreeSet::new(), "{case}");
     }
 }
 
@@ -250,5 +275,30 @@ fn recorded_flows_checks_and_commands_find_the_same_again() {
         let now = crate::printed::summary(&recorded.repeat(case).1);
         let then = read(&recorded.at(case).join("summary.json"));
         assert_eq!(now["findings"][0]["signature"], then["findings"][0]["signature"], "{case}");
+    }
+}
+
+#[test]
+#[ignore = "slow: a capacity search, a hunt and two runs"]
+fn searches_and_runs_write_the_recorded_fields_and_columns() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(ARCHIVE);
+    for (case, files) in [
+        ("pass-capacity", &["capacity.json", "capacity.csv"][..]),
+        ("fail-hunt", &["hunt.json", "least.toml"]),
+        ("pass-named", &["run.json", "evidence.csv", "resources.csv", "statuses.csv"]),
+        ("fail-crash", &["problems.csv"]),
+    ] {
+        let (folder, output) = recorded.repeat(case);
+        let run = entries(&folder.path().join("reports")).pop().unwrap_or_else(|| panic!("{output:?}"));
+        fs::write(run.join("hunt.json"), output.stdout).unwrap();
+        for file in files {
+            let mut gone = &names_in(&recorded.at(case).join(file)) - &names_in(&run.join(file));
+            // The changelog names the first. The second is data: a single node has no leader to aim at.
+            gone.retain(|name| name != "rules" && name != "hunt.not_tried.aiming at the leader");
+            assert_eq!(gone, BTreeSet::new(), "{file}");
+        }
     }
 }

@@ -110,7 +110,12 @@ fn a_released_experiment_is_reported() {
         let experiment = copy_of(&format!("{release}/runs/experiment"));
         let output = report(experiment.path());
         assert_eq!(output.status.code(), Some(0), "{output:?}");
-        assert!(String::from_utf8_lossy(&output.stdout).contains("2 combinations, 2 runs"), "{output:?}");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(printed.contains("2 combinations, 2 runs"), "{output:?}");
+        assert!(
+            release != "facbc0a" || printed.contains("not recorded: machine stalls; crashes"),
+            "{printed}"
+        );
     }
 }
 

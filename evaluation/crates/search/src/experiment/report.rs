@@ -89,7 +89,8 @@ impl Made {
         let incomplete = self.measured.iter().filter_map(|Measured { run, .. }| {
             Some(format!("{} is not complete, and does not count: {}", run.name, run.interrupted.as_ref()?))
         });
-        missing.into_iter().chain(incomplete).chain(self.caveat().map(str::to_owned)).collect()
+        let remarks = crate::runs::remarks(self.measured.iter().map(|measured| &measured.run));
+        missing.into_iter().chain(incomplete).chain(self.caveat().map(str::to_owned)).chain(remarks).collect()
     }
 
     /// The report as text for a terminal.

@@ -16,7 +16,7 @@ use super::{
     estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, estimates, is_exact},
     pairs::{Pair, Whole, is_alternating, unlike},
 };
-use crate::runs::{Metric, Profile, Run, SHORTEST_MS, facts::Difference};
+use crate::runs::{Metric, Profile, Run, SHORTEST_MS, facts::Difference, remarks};
 
 /// Elections in this many runs of the head are doubted if the base has none.
 const FEW_RUNS: usize = 3;
@@ -355,5 +355,6 @@ fn notes(pairs: &[Pair<'_>]) -> Vec<String> {
     }));
     // Runs that can be compared have the same load.
     notes.extend(pairs.first().and_then(|pair| pair[0].caveat).map(str::to_owned));
+    notes.extend(remarks(pairs.iter().flatten().copied()));
     notes
 }

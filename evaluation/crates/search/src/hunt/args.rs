@@ -150,14 +150,15 @@ impl HuntArgs {
 
 /// Why a hunt cannot honour an option.
 fn why_refused(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static str> {
-    let is_unjudged = |text: &str| {
-        scenario.pass.limits.iter().any(|limit| limit.text == text && limit.resource().is_none())
+    let is_unjudged = |text: &toml::Value| {
+        let mut limits = scenario.pass.limits.iter().filter(|limit| limit.resource().is_none());
+        change.is_within("pass.limits") && limits.any(|limit| Some(&*limit.text) == text.as_str())
     };
+    const UNJUDGED: &str = "a hunt only judges limits on resources";
     match &change.edit {
         Edit::Set(toml::Value::Array(list)) if list.is_empty() => None,
-        Edit::Add(toml::Value::String(text)) if change.is_within("pass.limits") && is_unjudged(text) => {
-            Some("a hunt only judges limits on resources")
-        }
+        Edit::Set(toml::Value::Array(list)) if list.iter().any(is_unjudged) => Some(UNJUDGED),
+        Edit::Add(limit) if is_unjudged(limit) => Some(UNJUDGED),
         _ if change.is_within("fault") || change.is_within("chaos") => {
             Some("a hunt draws its own faults; see --only and --exclude")
         }

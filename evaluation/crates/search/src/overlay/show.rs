@@ -45,6 +45,9 @@ impl Overlay {
             if let Some(caveat) = self.layers.iter().find_map(|layer| layer.run.caveat) {
                 out.note(&format!("Measured in a {caveat}."));
             }
+            for remark in crate::runs::remarks(self.layers.iter().map(|layer| &layer.run)) {
+                out.note(&remark);
+            }
             if format == Format::Terminal {
                 groups(out, &shown);
                 if many {

@@ -18,6 +18,7 @@ use evaluation_analysis::{
     limit::{LimitReport, unexcused_if_starved},
     verdict::Verdict,
 };
+use evaluation_report::words;
 use loadgen_record::{read::RunDirectory, statistics::Distribution};
 use loadgen_scenario::{Driver, Implied};
 
@@ -68,6 +69,8 @@ pub struct Run {
     pub(crate) interrupted: Option<String>,
     /// A caveat about its latencies, if they are easily misunderstood.
     pub(crate) caveat: Option<&'static str>,
+    /// For a stored run: what it did not record, and its original verdict if that was another.
+    pub(crate) remarks: Vec<String>,
 }
 
 impl Run {
@@ -86,6 +89,11 @@ impl Run {
         let unexcused = unexcused_if_starved(run, &assessment.failovers);
         let reports = unexcused.as_ref().unwrap_or(&assessment.limits);
         let (manifest, values) = (&run.manifest, values::values(run, assessment));
+        let has_changed =
+            run.original.as_ref().is_some_and(|then| then.verdict != assessment.judgement.verdict.name());
+        let changed = words::original_verdict(run)
+            .filter(|_| has_changed)
+            .map(|then| format!("{}: {then}", manifest.name));
         Self {
             path: path.to_owned(),
             name: manifest.name.clone(),
@@ -108,6 +116,7 @@ impl Run {
                 .collect(),
             interrupted: manifest.interrupted.clone(),
             caveat: assessment.caveat,
+            remarks: words::not_recorded(run).into_iter().chain(changed).collect(),
         }
     }
 
@@ -144,6 +153,11 @@ impl Run {
     pub(crate) fn is_simulated(&self) -> bool {
         self.facts.get(facts::DRIVER).is_some_and(|driver| driver == Driver::Simulated.name())
     }
+}
+
+/// The [remarks](Run::remarks) on these runs, each once.
+pub(crate) fn remarks<'a>(runs: impl IntoIterator<Item = &'a Run>) -> BTreeSet<String> {
+    runs.into_iter().flat_map(|run| run.remarks.clone()).collect()
 }
 
 /// The failures that no comparison excuses. Limits are compared with those of the base.
@@ -200,6 +214,7 @@ impl Run {
             limits: BTreeMap::from([("ok_ratio >= 0.99".to_owned(), false)]),
             interrupted: None,
             caveat: None,
+            remarks: Vec::new(),
         }
     }
 
