@@ -65,7 +65,7 @@ pub enum Shape {
 }
 
 /// A figure before it is painted.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Drawing {
     /// How high it is, pixels; all figures are 1200 wide.
     pub height: f64,
@@ -74,11 +74,6 @@ pub struct Drawing {
 }
 
 impl Drawing {
-    /// An empty drawing.
-    pub fn new() -> Self {
-        Self { height: 0.0, shapes: Vec::new() }
-    }
-
     /// Adds a filled rectangle.
     pub fn rect(&mut self, x0: f64, y0: f64, x1: f64, y1: f64, ink: Ink) {
         self.shapes.push(Shape::Rect([x0, y0, x1, y1], ink));

@@ -91,7 +91,7 @@ impl Document {
             Format::Terminal => self.block(&line(title)),
             Format::Markdown => self.block(&format!("**{}**", plain(title))),
             Format::Html => {
-                self.out += &format!("<div class=\"warning\">{}", html! { p { b { (title) } } }.0)
+                self.out += &format!("<div class=\"warning\">{}", html! { p { b { (title) } } }.0);
             }
         }
         self.list(items);

@@ -366,7 +366,7 @@ impl Listener {
                 Ok(Ok(Some(Report::Counts(counts)))) => tally.set(self.index, counts),
                 Ok(Ok(Some(Report::Interval(interval)))) => tally.add(&interval),
                 Ok(Ok(Some(Report::Observed(observed)))) => {
-                    drop(tally.observed.lock().insert(self.index, observed))
+                    tally.observed.lock().insert(self.index, observed);
                 }
                 Ok(Ok(Some(Report::Failed { reason }))) => {
                     return Err(GeneratorError::Failed { generator: generator(), reason });

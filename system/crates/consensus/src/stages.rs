@@ -147,13 +147,14 @@ impl Debug for Stages {
     }
 }
 
-impl Stages {
-    /// Without measurements.
-    pub fn new() -> Self {
+impl Default for Stages {
+    fn default() -> Self {
         let ring = (0..RING).map(|_| Slot::default()).collect();
         Self(Arc::new(Inner { began: Instant::now(), ring, durations: Default::default() }))
     }
+}
 
+impl Stages {
     fn slot(&self, index: u64) -> &Slot {
         &self.0.ring[index as usize % RING]
     }
@@ -245,7 +246,7 @@ mod tests {
 
     #[test]
     fn every_entry_is_counted_once_in_every_stage_but_those_measured_elsewhere() {
-        let stages = Stages::new();
+        let stages = Stages::default();
         let proposed = Instant::now();
         for moment in [Moment::Appended, Moment::Writing, Moment::Flushed, Moment::Applying, Moment::Applied]
         {
@@ -267,7 +268,7 @@ mod tests {
 
     #[test]
     fn an_entry_that_the_ring_has_forgotten_is_not_counted() {
-        let stages = Stages::new();
+        let stages = Stages::default();
         stages.mark(Moment::Appended, 1..=1);
         stages.mark(Moment::Appended, 1 + RING as u64..=1 + RING as u64);
         stages.finish(Instant::now(), 1);
@@ -276,7 +277,7 @@ mod tests {
 
     #[test]
     fn what_takes_long_is_not_cut_short() {
-        let stages = Stages::new();
+        let stages = Stages::default();
         stages.record(WriteStage::Commit, Duration::from_millis(1_500));
         let commit = &stages.times()[WriteStage::Commit as usize];
         assert!((1_480_000..=1_520_000).contains(&commit.max_us), "{commit:?}");
@@ -284,7 +285,7 @@ mod tests {
 
     #[test]
     fn buckets_hold_every_duration_once() {
-        let stages = Stages::new();
+        let stages = Stages::default();
         for us in [5, 50, 500, 5_000_000] {
             stages.record(WriteStage::Fsync, Duration::from_micros(us));
         }

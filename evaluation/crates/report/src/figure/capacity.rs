@@ -42,7 +42,7 @@ pub fn capacity(
 ) -> Result<Vec<Figure>, PaintError> {
     let mut points = points.to_vec();
     points.sort_by(|a, b| a.rate.total_cmp(&b.rate));
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     drawing.head(title, (LEFT, 28.0), 15.0);
     let mut legend = vec![
         (Mark::Line, palette::P50, "p50"),

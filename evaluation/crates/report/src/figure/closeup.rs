@@ -51,7 +51,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
         let fault = &assessment.failovers[place];
         let (result, details) = describe(run, assessment, fault, which);
         let caption = format!("Throughput and latency around the {}. {result}.", words::fault_name(fault));
-        let mut drawing = Drawing::new();
+        let mut drawing = Drawing::default();
         let y = plot::title(&mut drawing, &result, &details);
         View::of(run, fault).draw(&mut drawing, y);
         Sketch::new(format!("fault-{place}"), caption, drawing)

@@ -64,7 +64,7 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
     if lines.iter().any(|line| line.curve.keeps_up) {
         details += "; ≥ marks a cluster that kept up with the highest load, and may manage more";
     }
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let y = heading(&mut drawing, result, &[details], &labels) + 30.0;
     plot::heading(&mut drawing, y, "Throughput (successes/s)", &[]);
 

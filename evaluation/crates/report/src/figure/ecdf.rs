@@ -61,7 +61,7 @@ pub(super) fn sketch(_: &RunDirectory, Assessment { kinds, .. }: &Assessment) ->
 fn draw(kinds: &[KindFigures]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = kinds.iter().filter(|kind| is_drawn(kind)).map(panel).collect();
     (!panels.is_empty()).then(|| {
-        let mut drawing = Drawing::new();
+        let mut drawing = Drawing::default();
         let details =
             "Each step is one fault; the curves show the share of the faults with at most this duration";
         let y = plot::title(&mut drawing, &result(kinds), &[details.to_owned()]);

@@ -216,7 +216,7 @@ fn outages(lines: &[Line], result: &str) -> Drawing {
     if panels.iter().any(|panel| !panel.medians.is_empty()) {
         details += "; bars are 95 % intervals of the medians";
     }
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let y = heading(
         &mut drawing,
         result,
@@ -245,7 +245,7 @@ fn tasks(lines: &[Line]) -> Option<Drawing> {
     }
     let last_s = samples().map(|(at_s, _)| *at_s).fold(1.0, f64::max);
     let x = Scale::linear((0.0, last_s), (LEFT, RIGHT));
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let result = format!("Up to {most} seals were active or queued at one node");
     let mut y = plot::title(
         &mut drawing,

@@ -88,7 +88,7 @@ fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
 }
 
 fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failover]) -> Drawing {
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let ids = run.node_ids();
     let names: Vec<String> = ids.iter().map(|id| super::lane::short_name(&run.label(*id))).collect();
     let legend: Vec<(Mark, Ink, &str)> = names

@@ -55,7 +55,7 @@ pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
     let buckets = traces.iter().map(|t| t.assessment.series.len()).max().unwrap_or(1);
     let x = Scale::linear((0.0, buckets as f64 * BUCKET_S), (LEFT, RIGHT));
     let labels: Vec<String> = traces.iter().map(|t| t.label.clone()).collect();
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let mut y = heading(&mut drawing, title, &[], &labels) + 32.0;
     y = rates(&mut drawing, traces, x, y);
     for (quantile, name) in [(0.99, "p99"), (0.5, "p50")] {
@@ -73,7 +73,7 @@ pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
         |(place, trace): (usize, &Trace<'_>)| Part::whole(&trace.label, palette::run(place), trace.run);
     let parts: Vec<Part> = traces.iter().enumerate().map(part).collect();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let y = heading(&mut drawing, "Latency of the successes by percentile, without warm-up", &[], &labels);
     let bottom = percentiles::chart(&mut drawing, y + 14.0, &parts);
     drawing.height = bottom + 50.0;
@@ -109,7 +109,7 @@ pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
     };
     let panels: Vec<Panel<'_>> = names.into_iter().map(panel).collect();
     let labels: Vec<String> = traces.iter().map(|t| t.label.clone()).collect();
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let y = heading(&mut drawing, "Failover time by fault type (CDF)", &[], &labels);
     ecdf::stack(&mut drawing, y + 32.0, &panels);
     Some(drawing)

@@ -90,7 +90,7 @@ fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
         unanswered: tally.offered - tally.ok,
     });
     let parts: Vec<Part> = parts.collect();
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let which = if busiest.len() < assessment.by_operation.len() {
         "the most frequent requests"
     } else {
@@ -117,7 +117,7 @@ fn caption(parts: &[Part]) -> String {
 }
 
 fn draw(parts: &[Part], assessment: &Assessment) -> Drawing {
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
     let legend: Vec<(Mark, Ink, &str)> =
         parts.iter().zip(&labels).map(|(part, label)| (Mark::Line, part.ink, label.as_str())).collect();

@@ -63,7 +63,7 @@ impl Grants {
 }
 
 fn draw(grants: &Grants) -> Drawing {
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     drawing.head("Views used against quota", (LEFT, 28.0), 15.0);
     let title = "Grants by views granted and used";
     plot::heading(&mut drawing, 56.0, title, &[]);

@@ -48,7 +48,7 @@ pub(super) fn result(lines: &[Line]) -> Option<String> {
 }
 
 pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let details = format!(
         "Evenness is Jain's index: 1 if all nodes did the same, 1/n if one of n did everything; {}",
         method(lines)

@@ -33,7 +33,7 @@ fn draw(run: &RunDirectory) -> Option<Drawing> {
     }
     let ids = run.node_ids();
     let ink = |node: u64| palette::node(ids.iter().position(|id| *id == node).unwrap_or(0));
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     drawing.head("Write latency by stage", (LEFT, 28.0), 15.0);
     let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
     let legend: Vec<_> =

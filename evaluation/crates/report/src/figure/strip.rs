@@ -130,7 +130,7 @@ mod tests {
         let strip = Strip::place(notes, &x);
         let (top, bottom) = (strip.height(), strip.height() + 100.0);
         let plot = Plot { x, y: Scale::linear((0.0, 1.0), (bottom, top)) };
-        let mut drawing = Drawing::new();
+        let mut drawing = Drawing::default();
         strip.draw(&mut drawing, 0.0, &plot);
         let (mut texts, mut lines) = (Vec::new(), Vec::new());
         for shape in drawing.shapes {

@@ -67,7 +67,7 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
         [format!("{}  {}", line.letter, plot::shortened(&line.label, 12.0, false, 560.0)), figures.join(", ")]
             .join(":  ")
     };
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let details = [format!(
         "The knee is the highest offered load of which throughput is 95 %, apart from the worst second; {}",
         method(lines)

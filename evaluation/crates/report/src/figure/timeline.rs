@@ -53,7 +53,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
 }
 
 fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
-    let mut drawing = Drawing::new();
+    let mut drawing = Drawing::default();
     let end_s = assessment.series.len() as f64 * BUCKET_S;
     let x = Scale::linear((0.0, end_s), (LEFT, RIGHT));
 

@@ -1,6 +1,6 @@
 //! Turns a browser's recording, an HTTP Archive, into a flow, and compares a replay of that flow with the recording. No I/O.
 //!
-//! `archive` reads the requests, and `recording` keeps those of one server as its user made them. `journey` makes a template
+//! `archive` reads the requests, and `session` keeps those of one server as its user made them. `journey` makes a template
 //! of each, with the help of `sources` and `secrets`, and `render` writes the scenario.
 
 mod archive;
@@ -12,9 +12,9 @@ mod fields;
 mod fresh;
 mod journey;
 mod login;
-mod recording;
 mod render;
 mod secrets;
+mod session;
 mod sources;
 #[cfg(test)]
 mod tests;

@@ -152,7 +152,7 @@ impl Consensus {
     ) -> Result<Self, StartError> {
         let config = machine::config(&timing)?;
         let ballots = Ballots::new(tally);
-        let stages = Stages::new();
+        let stages = Stages::default();
         let alarms = Alarms::default();
         let (measuring, warning) = (stages.clone(), alarms.clone());
         let opened = executor::spawn_blocking(move || open(disk, fresh, measuring, warning)).await;

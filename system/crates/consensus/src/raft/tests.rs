@@ -34,8 +34,8 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
     async fn build(&self) -> Result<((), LogStore, Machine), StorageError<TypeConfig>> {
         let disk = Memory::default();
         let (log, _closed) =
-            LogStore::open(disk.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap();
-        Ok(((), log, Machine::open(Arc::new(disk), Stages::new(), Alarms::default()).unwrap()))
+            LogStore::open(disk.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap();
+        Ok(((), log, Machine::open(Arc::new(disk), Stages::default(), Alarms::default()).unwrap()))
     }
 }
 

@@ -147,7 +147,7 @@ impl SqlLog {
             snapshots: Arc::new(Semaphore::new(1)),
             snapshot_every,
             alarms: Alarms::default(),
-            stages: Stages::new(),
+            stages: Stages::default(),
         })
     }
 

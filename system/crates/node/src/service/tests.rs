@@ -109,7 +109,7 @@ impl Scene {
             consensus: log.clone(),
             coordinator: Coordinator::new(1, &*log, tasks, elections),
             alarms: Alarms::default(),
-            stages: Stages::new(),
+            stages: Stages::default(),
             keys: SharedKeys::new(ClusterKeys::from_secret([1; 32])),
             entropy,
             health,

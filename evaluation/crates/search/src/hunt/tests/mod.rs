@@ -441,6 +441,7 @@ fn options_that_a_hunt_cannot_honour_are_refused() {
     for options in [
         "--fault kill:n1@1s+1s",
         "--limit failed==0",
+        "--set pass.limits=['failed==0']",
         "--prometheus 127.0.0.1:1",
         "--set pass.implied=['recovered']",
     ] {

@@ -261,8 +261,7 @@ mod tests {
                  load.stages = [{{ for = '1s', rate = 1 }}]",
                 spec.name
             );
-            let workload =
-                crate::Scenario::parse(&text, "a.toml").unwrap().cluster.workload().unwrap().clone();
+            let workload = *crate::Scenario::parse(&text, "a.toml").unwrap().cluster.workload().unwrap();
             let tried =
                 std::collections::BTreeSet::from_iter((spec.trial)(&workload).iter().map(|step| step.f));
             assert_eq!(tried, spec.functions.iter().map(|function| function.name).collect());

@@ -116,7 +116,7 @@ async fn at_a_distance(connections: usize, round_trip: Duration) -> Both {
         contacts,
         ballots: Ballots::new(Arc::new(())),
         voter_logs: VoterLogs::default(),
-        stages: Stages::new(),
+        stages: Stages::default(),
         snapshots: Arc::new(snapshots),
         alarms: Alarms::default(),
         ending: Ending::default(),

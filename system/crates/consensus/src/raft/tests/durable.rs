@@ -32,7 +32,7 @@ fn entry(term: u64, index: u64) -> Entry {
 /// Opens a log in `folder`. Also returns a receiver that completes when the log is closed.
 fn open(folder: &tempfile::TempDir) -> (LogStore, Closed) {
     let disk = Folder::create(folder.path()).unwrap();
-    LogStore::open(disk.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap()
+    LogStore::open(disk.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap()
 }
 
 async fn close(log: LogStore, closed: Closed) {
@@ -50,7 +50,7 @@ async fn disk_log_vote_and_committed_survive_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let disk = Folder::create(folder.path()).unwrap();
     let number = DiskId::new(7, 7);
-    let (mut log, closed) = LogStore::open(disk.open_log().unwrap(), number, Stages::new()).unwrap();
+    let (mut log, closed) = LogStore::open(disk.open_log().unwrap(), number, Stages::default()).unwrap();
     log.save_vote(&Vote::new(3, 2)).await.unwrap();
     log.save_committed(Some(id(1, 2))).await.unwrap();
     log.blocking_append((1..=9).map(|index| entry(1, index))).await.unwrap();
@@ -170,7 +170,7 @@ fn the_log_of_an_earlier_version_is_refused() {
 async fn committed_ids_are_written_with_what_comes_next() {
     let memory = Memory::default();
     let (mut log, closed) =
-        LogStore::open(memory.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap();
+        LogStore::open(memory.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap();
     // No sync succeeds, so nothing is acknowledged.
     memory.fail_after(0);
     log.save_committed(Some(id(1, 2))).await.unwrap();
@@ -178,7 +178,7 @@ async fn committed_ids_are_written_with_what_comes_next() {
     log.save_vote(&Vote::new(1, 1)).await.unwrap();
     close(log, closed).await;
     let (mut log, _closed) =
-        LogStore::open(memory.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap();
+        LogStore::open(memory.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap();
     assert_eq!(log.read_committed().await.unwrap(), Some(id(1, 2)));
 }
 
@@ -187,7 +187,7 @@ async fn on_a_slow_disk_a_vote_waits_for_its_sync() {
     let delay = Duration::from_millis(20);
     let slow = SlowDisk::new(Arc::new(Memory::default()), delay);
     let (mut log, closed) =
-        LogStore::open(slow.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap();
+        LogStore::open(slow.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap();
     let begun = std::time::Instant::now();
     log.save_vote(&Vote::new(1, 1)).await.unwrap();
     assert!(begun.elapsed() >= delay);
@@ -200,7 +200,7 @@ async fn what_a_slow_disk_has_yet_to_write_is_counted() {
     let slow = SlowDisk::new(Arc::new(Memory::default()), Duration::ZERO);
     let hang = slow.hang();
     let (mut log, closed) =
-        LogStore::open(slow.open_log().unwrap(), DiskId::default(), Stages::new()).unwrap();
+        LogStore::open(slow.open_log().unwrap(), DiskId::default(), Stages::default()).unwrap();
     let extent = log.extent();
     assert_eq!(extent.unwritten(), (0, 0));
     let size = |entries: std::ops::Range<u64>| {
@@ -228,7 +228,7 @@ async fn what_a_slow_disk_has_yet_to_write_is_counted() {
 /// The content of a log, if it can be opened.
 async fn reopened(folder: &std::path::Path) -> io::Result<(Option<Vote>, Vec<Entry>)> {
     let disk = Folder::create(folder)?;
-    let opened = LogStore::open(disk.open_log()?, DiskId::default(), Stages::new());
+    let opened = LogStore::open(disk.open_log()?, DiskId::default(), Stages::default());
     let (mut log, closed) = opened.map_err(io::Error::other)?;
     let held = (log.read_vote().await?, log.try_get_log_entries(..).await?);
     close(log, closed).await;
