@@ -166,7 +166,7 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
     for part in ["sha256:", "API 1.", "10.213.", "536870912", "-g1", "-g2"] {
         assert!(text.contains(part), "{part} is not in {summary:#}");
     }
-    let run = std::fs::read_dir(whole.path().join(REPORTS)).unwrap().next().unwrap().unwrap().path();
+    let run = test_support::run_in(whole.path().join(REPORTS)).unwrap();
     let manifest = loadgen_record::Manifest::read(&run.join(loadgen_record::file::MANIFEST)).unwrap();
     let bytes = manifest.containers.unwrap().image_bytes;
     // Only the executable, without its symbols, which are a third of it.

@@ -90,8 +90,7 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
             .args([crate::SMALL_PHOTO, "--set=load.timeout=30s", "--output"])
             .arg(&reports),
     );
-    let nodes =
-        || -> Option<PathBuf> { Some(fs::read_dir(&reports).ok()?.next()?.ok()?.path().join("nodes")) };
+    let nodes = || -> Option<PathBuf> { Some(test_support::run_in(&reports)?.join("nodes")) };
     let read_members = || {
         let text = fs::read_to_string(nodes()?.join("n1/node.toml")).ok()?;
         text.parse::<toml::Table>().ok()?.remove("member")

@@ -48,7 +48,7 @@ fn summary(child: Child, code: i32) -> Value {
 }
 
 fn run_folder(folder: &Path) -> Option<PathBuf> {
-    Some(std::fs::read_dir(folder.join("reports")).ok()?.flatten().next()?.path())
+    test_support::run_in(folder.join("reports"))
 }
 
 /// What a run directory tells of its load.

@@ -146,7 +146,7 @@ impl Drop for Hosts {
 
 /// The only run in this folder.
 fn manifest(folder: &Path) -> (PathBuf, Manifest) {
-    let run = std::fs::read_dir(folder.join("reports")).unwrap().next().unwrap().unwrap().path();
+    let run = test_support::run_in(folder.join("reports")).unwrap();
     let manifest = Manifest::read(&run.join(file::MANIFEST)).unwrap();
     (run, manifest)
 }

@@ -253,8 +253,7 @@ mod processes {
         let began = Instant::now();
         let child = start(folder.path(), &scenario);
         let history = || {
-            let runs = std::fs::read_dir(folder.path().join("reports")).ok()?;
-            let run = runs.flatten().next()?.path();
+            let run = test_support::run_in(folder.path().join("reports"))?;
             run.join("history.bin").exists().then_some(run)
         };
         wait_until("the load has begun", || history().is_some());

@@ -42,7 +42,7 @@ fn start(folder: &Path, generators: u32, configure: impl FnOnce(&mut Command)) -
 }
 
 fn run_folder(folder: &Path) -> Option<PathBuf> {
-    Some(std::fs::read_dir(folder.join("reports")).ok()?.flatten().next()?.path())
+    test_support::run_in(folder.join("reports"))
 }
 
 /// Waits until the load is about to begin: there is where it is recorded.

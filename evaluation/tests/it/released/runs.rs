@@ -112,10 +112,7 @@ fn a_released_experiment_is_reported() {
         assert_eq!(output.status.code(), Some(0), "{output:?}");
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(printed.contains("2 combinations, 2 runs"), "{output:?}");
-        assert!(
-            release != "facbc0a" || printed.contains("not recorded: machine stalls; crashes"),
-            "{printed}"
-        );
+        assert!(release != "facbc0a" || printed.contains("not recorded: crashes"), "{printed}");
     }
 }
 

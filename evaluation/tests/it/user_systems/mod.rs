@@ -119,7 +119,7 @@ impl Project {
             self.command(&["run", file, "--json"]).args(options).arg("--output").arg(&out).output().unwrap();
         let summary = crate::printed::summary(&output);
         self.wait_until_nothing_is_left();
-        let folder = fs::read_dir(out).unwrap().next().unwrap().unwrap().path();
+        let folder = test_support::run_in(out).unwrap();
         Run { code: output.status.code().unwrap(), summary, folder }
     }
 
@@ -382,7 +382,7 @@ fn a_run_that_is_killed_leaves_neither_a_paused_node_nor_a_client_and_its_report
             |pid| fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") T "));
         processes(project.path(), |line| line.contains("serve\0")).into_iter().any(is_stopped)
     });
-    let folder = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
+    let folder = test_support::run_in(project.path().join("reports")).unwrap();
     wait_until("the fault is recorded", || {
         fs::read_to_string(folder.join("events.csv")).is_ok_and(|events| events.contains("pause"))
     });

@@ -199,7 +199,7 @@ fn a_secret_of_the_environment_or_in_a_long_line_is_removed() {
     let script = r#"echo "sent $SHOP_API_TOKEN"; printf '%05000d {"password": "open-sesame"}' 0"#;
     let Some(project) = folder(&[("singleton_driver_a", script)]) else { return };
     project.command(&["run", "scenario.toml"]).env("SHOP_API_TOKEN", "inherited-1").output().unwrap();
-    let run = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
+    let run = test_support::run_in(project.path().join("reports")).unwrap();
     let text = fs::read_to_string(run.join("commands/output.txt")).unwrap();
     assert!(text.contains("sent [redacted]") && text.contains("\"password\": \"[redacted]"), "{text}");
 }

@@ -86,7 +86,7 @@ fn run_without_root(project: &Project, options: &[&str]) -> Run {
         .output()
         .unwrap();
     let summary = crate::printed::summary(&output);
-    let folder = fs::read_dir(home.join("out")).unwrap().next().unwrap().unwrap().path();
+    let folder = test_support::run_in(home.join("out")).unwrap();
     Run { code: output.status.code().unwrap(), summary, folder }
 }
 

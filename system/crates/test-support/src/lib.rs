@@ -42,6 +42,12 @@ pub fn announce_skip(why: impl Display) {
     let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {why}");
 }
 
+/// The run directory in this folder. While the run lasts, its nodes' files are in a hidden folder beside it.
+pub fn run_in(folder: impl AsRef<Path>) -> Option<std::path::PathBuf> {
+    let mut entries = std::fs::read_dir(folder).ok()?.flatten();
+    Some(entries.find(|entry| !entry.file_name().to_string_lossy().starts_with('.'))?.path())
+}
+
 /// The permission bits of a file.
 ///
 /// # Panics
