@@ -13,7 +13,7 @@ concurrency:
   cancel-in-progress: true
 env:
   # A newer Clippy may find more.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 jobs:
   change:
     if: github.event_name == 'push' || github.event_name == 'pull_request'

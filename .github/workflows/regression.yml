@@ -12,7 +12,7 @@ concurrency:
   cancel-in-progress: true
 env:
   # A cached base must come from the same compiler as the head.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 jobs:
   # A pull request can read the caches of its base branch, but not those of other pull requests.
   cache:

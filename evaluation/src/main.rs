@@ -13,6 +13,9 @@ use std::{
     time::Duration,
 };
 
+// It only selects the features of dependencies.
+use veil_features as _;
+
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};

@@ -2,6 +2,9 @@
 
 use std::process::ExitCode;
 
+// It only selects the features of dependencies.
+use veil_features as _;
+
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -15,7 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use redb::{Database, StorageBackend, TableDefinition};
+use redb::{BackendError, Database, StorageBackend, TableDefinition};
 use veil_consensus::{
     DiskId,
     raft::{Journal, LogRecord, SEGMENT},
@@ -105,26 +105,26 @@ struct Backend {
 }
 
 impl StorageBackend for Backend {
-    fn len(&self) -> io::Result<u64> {
-        SegmentFile::length(&self.file)
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(SegmentFile::length(&self.file)?)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        SegmentFile::read_at(&self.file, out, offset)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(SegmentFile::read_at(&self.file, out, offset)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.file.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.count.syncs.fetch_add(1, Relaxed);
-        SegmentFile::sync(&self.file)
+        Ok(SegmentFile::sync(&self.file)?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.count.wrote(data.len());
-        SegmentFile::write_at(&self.file, data, offset)
+        Ok(SegmentFile::write_at(&self.file, data, offset)?)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The table of what each request answers while each service is away.
 
 use evaluation_analysis::absences::Absences;
-use maud::Markup;
+use maud::Html;
 
 use crate::table::Table;
 
@@ -13,6 +13,6 @@ pub(crate) fn table(absences: &Absences) -> Table {
 }
 
 /// Empty if it has no rows.
-pub fn html(absences: &Absences) -> Markup {
+pub fn html(absences: &Absences) -> Html {
     crate::table::list(&table(absences), TITLE, "")
 }

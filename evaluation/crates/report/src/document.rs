@@ -1,7 +1,7 @@
 //! Writes one description of a report as text for a terminal, as Markdown or as a page. All text is shown as text.
 
 use loadgen_record::read::escape::{self, line};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{figure::Figure, markdown::plain, page, table::Table, terminal};
 
@@ -29,7 +29,7 @@ impl Document {
         let mut document = Self { format, out: String::new() };
         content(&mut document);
         match format {
-            Format::Html => page::page(title, &PreEscaped(document.out), None),
+            Format::Html => page::page(title, &Html::from_already_escaped(document.out), None),
             Format::Terminal | Format::Markdown => document.out,
         }
     }
@@ -41,9 +41,9 @@ impl Document {
     }
 
     /// What only a page shows.
-    pub fn html(&mut self, markup: &Markup) {
+    pub fn html(&mut self, markup: &Html) {
         if self.format == Format::Html {
-            self.out += &markup.0;
+            self.out += &markup.clone().into_string();
         }
     }
 
@@ -91,11 +91,12 @@ impl Document {
             Format::Terminal => self.block(&line(title)),
             Format::Markdown => self.block(&format!("**{}**", plain(title))),
             Format::Html => {
-                self.out += &format!("<div class=\"warning\">{}", html! { p { b { (title) } } }.0);
+                self.out +=
+                    &format!("<div class=\"warning\">{}", html! { p { b { (title) } } }.into_string());
             }
         }
         self.list(items);
-        self.html(&PreEscaped("</div>".to_owned()));
+        self.html(&Html::from_already_escaped_const("</div>"));
     }
 
     /// A table. Screen readers announce the `label`.
@@ -130,7 +131,7 @@ impl Document {
         if self.format == Format::Terminal {
             return content(self);
         }
-        self.block(&format!("<details>{}", html! { summary { (line(summary)) } }.0));
+        self.block(&format!("<details>{}", html! { summary { (line(summary)) } }.into_string()));
         content(self);
         self.block("</details>");
     }

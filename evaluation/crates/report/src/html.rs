@@ -16,7 +16,7 @@ use loadgen_record::{
     statistics::Precision,
 };
 use loadgen_scenario::client::OperationNames;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use self::{checks::checks, environment::environment, failover::failovers};
 use crate::{
@@ -63,7 +63,7 @@ pub(crate) fn render(
         ("Operations", html! { @if has_requests { (operations(run, assessment)) } }),
         ("Errors", list(&tables::errors(assessment, ERRORS, names), "Errors", crate::file::ERRORS)),
     ];
-    load.retain(|(_, content)| !content.0.is_empty());
+    load.retain(|(_, content)| !is_empty(content));
     // Without faults, the requests are what the run is about.
     let first = if assessment.failovers.is_empty() { std::mem::take(&mut load) } else { Vec::new() };
     let mut sections = vec![
@@ -89,7 +89,7 @@ pub(crate) fn render(
         ("Scenario", scenario(run)),
         ("Files", files(run)),
     ]);
-    sections.retain(|(_, content)| !content.0.is_empty());
+    sections.retain(|(_, content)| !is_empty(content));
     let body = html! {
         h1 { (name) }
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
@@ -119,7 +119,7 @@ fn fault_of(figure: &Figure, assessment: &Assessment) -> Option<usize> {
     (place < assessment.failovers.len()).then_some(place)
 }
 
-fn verdict(assessment: &Assessment) -> Markup {
+fn verdict(assessment: &Assessment) -> Html {
     let judgement = &assessment.judgement;
     let name = judgement.verdict.name();
     html! {
@@ -136,25 +136,25 @@ fn verdict(assessment: &Assessment) -> Markup {
     }
 }
 
-fn properties(assessment: &Assessment) -> Markup {
+fn properties(assessment: &Assessment) -> Html {
     let table = crate::properties::table(&assessment.properties, PROPERTIES);
     html! { @if !table.rows.is_empty() { div.output { (list(&table, "Properties", Property::FILE)) } } }
 }
 
-fn executions(run: &RunDirectory) -> Markup {
+fn executions(run: &RunDirectory) -> Html {
     let table = crate::properties::executions(&run.properties.executions, EXECUTIONS);
     let content =
         html! { @if !table.rows.is_empty() { div.output { (list(&table, "Commands", Execution::FILE)) } } };
     folded(table.rows.len() > WAITS, "Each execution, with its output", &content)
 }
 
-fn evidence(run: &RunDirectory) -> Markup {
+fn evidence(run: &RunDirectory) -> Html {
     let table = tables::evidence(run, usize::MAX);
     let content = list(&table, "Fault evidence", loadgen_record::file::EVIDENCE);
     folded(table.rows.len() > words::MANY_FAULTS, "What each fault did", &content)
 }
 
-fn waits(assessment: &Assessment, names: OperationNames) -> Markup {
+fn waits(assessment: &Assessment, names: OperationNames) -> Html {
     html! {
         @if !assessment.waits.is_empty() {
             p { "Latency spikes of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
@@ -164,14 +164,18 @@ fn waits(assessment: &Assessment, names: OperationNames) -> Markup {
     }
 }
 
+fn is_empty(content: &Html) -> bool {
+    content.clone().into_string().is_empty()
+}
+
 /// Folds long content.
-fn folded(long: bool, summary: &str, content: &Markup) -> Markup {
+fn folded(long: bool, summary: &str, content: &Html) -> Html {
     html! {
         @if long { details { summary { (summary) } (content) } } @else { (content) }
     }
 }
 
-fn limits(assessment: &Assessment) -> Markup {
+fn limits(assessment: &Assessment) -> Html {
     html! {
         @if !assessment.limits.is_empty() {
             div.wide tabindex="0" role="group" aria-label="Limits" { table {
@@ -201,12 +205,12 @@ fn limits(assessment: &Assessment) -> Markup {
     }
 }
 
-fn limit_mark(limit: &LimitReport) -> Markup {
+fn limit_mark(limit: &LimitReport) -> Html {
     let (class, word) = words::holds(limit);
     mark(class, word)
 }
 
-fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
+fn operations(run: &RunDirectory, assessment: &Assessment) -> Html {
     let requests = tables::requests(run, assessment);
     let limits = |name: &str| tables::limits_on(name, run, assessment);
     let has_limits = requests.iter().any(|request| !limits(request.name).is_empty());
@@ -256,7 +260,7 @@ fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
 }
 
 /// The stages of writes, if the nodes have reported them.
-fn stages(run: &RunDirectory) -> Markup {
+fn stages(run: &RunDirectory) -> Html {
     let rows = stages::rows(run);
     html! {
         @if !rows.is_empty() {
@@ -276,7 +280,7 @@ fn stages(run: &RunDirectory) -> Markup {
     }
 }
 
-fn events(run: &RunDirectory) -> Markup {
+fn events(run: &RunDirectory) -> Html {
     if run.events.is_empty() {
         return html! {};
     }
@@ -304,7 +308,7 @@ fn events(run: &RunDirectory) -> Markup {
     }
 }
 
-fn scenario(run: &RunDirectory) -> Markup {
+fn scenario(run: &RunDirectory) -> Html {
     let shown = loadgen_scenario::secrets::outline(&run.scenario_text);
     html! {
         p.quiet {
@@ -316,7 +320,7 @@ fn scenario(run: &RunDirectory) -> Markup {
 }
 
 /// The files that have any content in this run.
-fn files(run: &RunDirectory) -> Markup {
+fn files(run: &RunDirectory) -> Html {
     use loadgen_record::{file, read::Unrecorded};
     let has_content = |name| match name {
         file::EVIDENCE if run.lacks(Unrecorded::FaultEvidence) => false,

@@ -2,13 +2,13 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use loadgen_record::read::escape;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use ring::digest::{SHA256, digest};
 
 use crate::figure::{Figure, theme};
 
 /// A complete page that works offline, and also without its `script`.
-pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
+pub fn page(title: &str, body: &Html, script: Option<&str>) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -17,11 +17,11 @@ pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content=(policy(script));
                 title { (title) }
-                style { (PreEscaped(sheet())) }
+                style { (Html::from_already_escaped(sheet())) }
             }
             body {
                 main { (body) }
-                @if let Some(script) = script { script { (PreEscaped(script)) } }
+                @if let Some(script) = script { script { (Html::from_already_escaped(script.to_owned())) } }
             }
         }
     };
@@ -29,7 +29,7 @@ pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
 }
 
 /// A heading that links can lead to: `What ran where` is `#what-ran-where`.
-pub fn heading(text: &str) -> Markup {
+pub fn heading(text: &str) -> Html {
     html! { h2 id=(anchor(text)) { (text) } }
 }
 
@@ -39,19 +39,19 @@ pub fn anchor(heading: &str) -> String {
 }
 
 /// A figure as part of the page.
-pub fn inline(figure: &Figure) -> Markup {
+pub fn inline(figure: &Figure) -> Html {
     // HTML needs no namespace, and this file should not contain any address.
     let svg = figure.svg.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
     html! {
         figure id={ "figure-" (figure.name) } {
-            div.picture tabindex="0" role="img" aria-label=(figure.caption) { (PreEscaped(svg)) }
+            div.picture tabindex="0" role="img" aria-label=(figure.caption) { (Html::from_already_escaped(svg)) }
             figcaption { (figure.caption) }
         }
     }
 }
 
 /// A word with a symbol, so that its meaning does not depend on colour.
-pub fn mark(class: &str, word: &str) -> Markup {
+pub fn mark(class: &str, word: &str) -> Html {
     let sign = match class {
         "pass" => "✓",
         "fail" => "✗",

@@ -98,7 +98,7 @@ impl Setup {
                 ENTITIES.iter().fold(escaped.to_owned(), |text, (sign, entity)| text.replace(entity, sign));
             match secrets.redact(&text) {
                 same if same == text => redacted += escaped,
-                changed => redacted += &maud::html! { (changed) }.0,
+                changed => redacted += &maud::html! { (changed) }.into_string(),
             }
             let closing = ["script", "style"].into_iter().find(|name| markup[1..].starts_with(name));
             let closing = closing.map_or(">".to_owned(), |name| format!("</{name}>"));

@@ -2,7 +2,7 @@
 
 use evaluation_analysis::verdict::Verdict;
 use loadgen_record::quantity::thousands;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     cells::{self, plain, row},
@@ -80,7 +80,7 @@ impl Cell {
         }
     }
 
-    fn html(&self) -> Markup {
+    fn html(&self) -> Html {
         let text = &self.text;
         match &self.style {
             Style::Link(href) => html! { a href=(href) { (text) } },
@@ -141,7 +141,7 @@ impl Table {
     }
 
     /// For a page. Screen readers announce the `label`.
-    pub fn html(&self, label: &str) -> Markup {
+    pub fn html(&self, label: &str) -> Html {
         let class = |column: &Column| match column {
             Column::Short => "short",
             Column::Text => "text",
@@ -165,7 +165,7 @@ impl Table {
 }
 
 /// A table in HTML, unless it is empty. All its rows are in `file`.
-pub(crate) fn list(table: &Table, label: &str, file: &str) -> Markup {
+pub(crate) fn list(table: &Table, label: &str, file: &str) -> Html {
     html! {
         @if !table.rows.is_empty() {
             (table.html(label))

@@ -24,6 +24,7 @@ use rustls::{RootCertStore, ServerConfig, pki_types::PrivateKeyDer, server::WebP
 use tokio::{net::TcpListener, runtime::Runtime};
 use tokio_rustls::TlsAcceptor;
 use veil_env::network::BoxedStream;
+use veil_env::network::tls::PROVIDER;
 
 pub(super) type Seen = Arc<Mutex<Vec<Request<Bytes>>>>;
 
@@ -79,9 +80,13 @@ impl Identity {
     pub(super) fn serving(&self, client: &Self) -> ServerConfig {
         let mut roots = RootCertStore::empty();
         roots.add(client.0.der().clone()).unwrap();
-        let verifier = WebPkiClientVerifier::builder(roots.into()).build().unwrap();
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(roots.into(), PROVIDER.clone()).build().unwrap();
         let key = PrivateKeyDer::try_from(self.1.clone()).unwrap();
-        let builder = ServerConfig::builder().with_client_cert_verifier(verifier);
+        let builder = ServerConfig::builder_with_provider(PROVIDER.clone())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_client_cert_verifier(verifier);
         let mut config = builder.with_single_cert(vec![self.0.der().clone()], key).unwrap();
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         config

@@ -32,7 +32,7 @@ pub fn set(subject: &str, line: &str) {
 
 /// Takes over what a child has appended to its file.
 pub fn adopt(appended: &str) {
-    Vec::from_iter(appended.split('\0')).chunks_exact(2).for_each(|pair| set(pair[0], pair[1]));
+    Vec::from_iter(appended.split('\0')).as_chunks().0.iter().for_each(|[name, text]| set(name, text));
 }
 
 /// Whether there are any.

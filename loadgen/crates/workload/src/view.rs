@@ -26,7 +26,7 @@ impl Operation for View {
         let viewer = &published.viewers[index];
         let less = |left: u32| Some(left.saturating_sub(1));
         // This cannot fail, because the closure always returns a value.
-        let _ = viewer.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        let _ = viewer.left.try_update(Ordering::Relaxed, Ordering::Relaxed, less);
         Self { viewer: viewer.user.clone(), published }
     }
 

@@ -83,7 +83,7 @@ fn lacking(directory: &Directory, keys: &ClusterKeys) -> Option<KeyNumber> {
     let mut samples = directory.key_samples().into_iter();
     let unopened = samples.find(|(image, key)| keys.ring().unwrap(*image, key).is_err());
     // A directory without users may yet be filled from the leader or a dump, and name another key.
-    let in_use = Some(directory.wrapping_key()).filter(|_| directory.counts().0 > 0);
+    let in_use = (directory.counts().0 > 0).then(|| directory.wrapping_key());
     let missing = in_use.filter(|in_use| !keys.ring().numbers().any(|held| held == *in_use));
     missing.or(unopened.map(|(_, key)| key.under))
 }

@@ -96,7 +96,7 @@ impl Noise {
         match exceeds(factor * longer) {
             true if self.ongoing => None,
             true => Some(true),
-            false => Some(false).filter(|_| !exceeds(factor)),
+            false => (!exceeds(factor)).then_some(false),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The height of a row, and the width of a character, px.
 const ROW: usize = 30;
@@ -70,7 +70,7 @@ impl Diagram {
         out
     }
 
-    pub(crate) fn svg(&self) -> Markup {
+    pub(crate) fn svg(&self) -> Html {
         let (members, ends) = self.columns();
         let width_of = |text: &str| (text.chars().count() + 3) * LETTER;
         let arrows =
@@ -102,7 +102,7 @@ fn draw(
     middle: usize,
     half: usize,
     y: usize,
-) -> Markup {
+) -> Html {
     let back = if from < to { -8 } else { 8 };
     let (ink, paper, line) = match shape {
         Shape::Call => ("text", "page", format!("M{from} {y}H{to}m{back} -4L{to} {y}l{back} 4")),
@@ -149,6 +149,6 @@ mod tests {
             "{}",
             diagram.mermaid()
         );
-        assert!(diagram.svg().0.contains("&lt;b&gt;"));
+        assert!(diagram.svg().into_string().contains("&lt;b&gt;"));
     }
 }

@@ -4,7 +4,7 @@ use loadgen_record::{
     read::escape::{line, lines},
     text::valid_xml,
 };
-use maud::{PreEscaped, html};
+use maud::{Html, html};
 
 use super::{Case, Outcome, Suite};
 
@@ -18,7 +18,7 @@ pub(super) fn render(suites: &[Suite]) -> String {
     let count =
         |cases: &[Case], of: fn(&Outcome) -> bool| cases.iter().filter(|case| of(&case.outcome)).count();
     let page = html! {
-        (PreEscaped("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"))
+        (Html::from_already_escaped_const("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"))
         testsuites {
             @for (name, cases) in suites {
                 testsuite name=(line(name)) tests=(cases.len())
@@ -26,7 +26,7 @@ pub(super) fn render(suites: &[Suite]) -> String {
                     errors=(count(&cases, |outcome| matches!(outcome, Outcome::Undecided(_))))
                     skipped=(count(&cases, |outcome| matches!(outcome, Outcome::Skipped(_)))) {
                     @for case in &cases {
-                        (PreEscaped("\n"))
+                        (Html::from_already_escaped_const("\n"))
                         testcase classname=(line(name)) name=(line(&case.name)) {
                             @match &case.outcome {
                                 Outcome::Passed => {}

@@ -6,7 +6,7 @@ mod data;
 
 use evaluation_analysis::assessment::Assessment;
 use loadgen_record::read::RunDirectory;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use self::data::{Data, Lasting};
 
@@ -22,7 +22,7 @@ const ACTIONS: [(&str, &str); 5] = [
 ];
 
 /// The section with its data.
-pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
+pub fn render(run: &RunDirectory, assessment: &Assessment) -> Html {
     let data = Data::of(run, assessment);
     // It only has numbers and names of operations, which JSON can express, and which cannot end the element early.
     let json = serde_json::to_string(&data).unwrap_or_default().replace('<', "\\u003c");
@@ -60,11 +60,11 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
                     @for leader in &data.leaders { (span(leader)) }
                 }
             }
-            script type="application/json" id="explore-data" { (PreEscaped(json)) }
+            script type="application/json" id="explore-data" { (Html::from_already_escaped(json)) }
         }
     }
 }
 
-fn span(leader: &Lasting) -> Markup {
+fn span(leader: &Lasting) -> Html {
     html! { span title=(leader.told) { (leader.label) } }
 }

@@ -3,7 +3,7 @@
 use evaluation_analysis::{assessment::Assessment, check::CheckResult};
 use loadgen_record::{quantity::thousands, read::RunDirectory};
 use loadgen_scenario::HistoryCheck;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{page::mark, words};
 
@@ -14,7 +14,7 @@ fn invariants(check: HistoryCheck) -> String {
     format!("{} {}", if numbers.len() == 1 { "invariant" } else { "invariants" }, numbers.join(", "))
 }
 
-pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
+pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Html {
     if assessment.checks.is_empty() {
         return html! {};
     }
@@ -45,7 +45,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 };
                 ul.examples { @for (place, example) in examples.iter().enumerate() { li {
                     (counter_example(example))
-                    @if let Some(svg) = drawings.get(place) { (PreEscaped(svg)) }
+                    @if let Some(svg) = drawings.get(place) { (Html::from_already_escaped(svg.clone())) }
                 } } }
             }
         }
@@ -57,7 +57,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
 }
 
 /// A sentence, and under it the drawing, if there is one.
-pub(super) fn counter_example(example: &str) -> Markup {
+pub(super) fn counter_example(example: &str) -> Html {
     match example.split_once('\n') {
         None => html! { (example) },
         Some((sentence, drawing)) => html! { (sentence) pre tabindex="0" { (drawing) } },

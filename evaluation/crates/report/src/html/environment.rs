@@ -1,14 +1,14 @@
 //! What ran where, and what it logged.
 
 use loadgen_record::read::RunDirectory;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     environment::{self, LogCell, NodeColumns},
     words,
 };
 
-pub(super) fn environment(run: &RunDirectory) -> Markup {
+pub(super) fn environment(run: &RunDirectory) -> Html {
     html! {
         dl { @for (name, value) in environment::facts(run) { dt { (name) } dd { (value) } } }
         @if !run.scenario.cluster.is_running() { (nodes(run)) }
@@ -16,7 +16,7 @@ pub(super) fn environment(run: &RunDirectory) -> Markup {
     }
 }
 
-fn nodes(run: &RunDirectory) -> Markup {
+fn nodes(run: &RunDirectory) -> Html {
     let columns = NodeColumns::of(&run.manifest);
     html! {
         div.wide tabindex="0" role="group" aria-label="Nodes" { table {
@@ -37,7 +37,7 @@ fn nodes(run: &RunDirectory) -> Markup {
     }
 }
 
-fn log(cell: &LogCell) -> Markup {
+fn log(cell: &LogCell) -> Html {
     html! {
         @match cell {
             LogCell::None => "–",
@@ -48,7 +48,7 @@ fn log(cell: &LogCell) -> Markup {
 }
 
 /// The end of every log that is not empty, folded.
-fn logs(run: &RunDirectory) -> Markup {
+fn logs(run: &RunDirectory) -> Html {
     let tails = run.logs.iter().filter_map(|(node, log)| Some((node, log.tail.as_ref().ok()?)));
     html! {
         @for (node, tail) in tails.filter(|(_, tail)| !tail.lines.is_empty()) {

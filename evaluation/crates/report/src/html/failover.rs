@@ -9,7 +9,7 @@ use loadgen_record::{
     read::{LogLine, RunDirectory, is_around},
 };
 use loadgen_scenario::client::OperationNames;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{folded, logs};
 use crate::{
@@ -25,7 +25,7 @@ const MIN_QUOTES: usize = 60;
 const FEW_QUOTES: usize = 25;
 
 /// `near` are the close-ups of faults.
-pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Figure]) -> Markup {
+pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Figure]) -> Html {
     let failovers = &assessment.failovers;
     // Without a leader, there is no election.
     let first = usize::from(!run.scenario.cluster.names_leader());
@@ -74,7 +74,7 @@ const DEFINITIONS: [(&str, &str); 6] = [
 ];
 
 /// The distribution of the figures for each kind of fault that was injected several times.
-fn kinds(kinds: &[KindFigures]) -> Markup {
+fn kinds(kinds: &[KindFigures]) -> Html {
     let rows = words::kinds(kinds);
     html! {
         @if !rows.is_empty() {
@@ -103,7 +103,7 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
 const COLUMNS: [&str; 8] =
     ["fault", "at", "healed at", "election", "downtime", "later outage", "recovery", "unanswered"];
 
-fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Markup {
+fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Html {
     let has_leader = run.scenario.cluster.names_leader();
     html! {
             div.wide tabindex="0" role="group" aria-label="Faults" { table {
@@ -132,7 +132,7 @@ fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> M
     }
 }
 
-fn figures_of(fault: &Failover, names: OperationNames, has_leader: bool) -> Markup {
+fn figures_of(fault: &Failover, names: OperationNames, has_leader: bool) -> Html {
     html! { tr {
         th scope="row" { (words::fault_name(fault)) }
         td.n { (format!("{:.3} s", fault.injected_s)) }
@@ -157,9 +157,9 @@ fn figures_of(fault: &Failover, names: OperationNames, has_leader: bool) -> Mark
 }
 
 /// The close-up of a fault, and what the nodes logged then. Nothing if there is neither.
-fn close_up(columns: usize, quotes: &Markup, figure: Option<&&Figure>) -> Markup {
+fn close_up(columns: usize, quotes: &Html, figure: Option<&&Figure>) -> Html {
     html! {
-        @if figure.is_some() || !quotes.0.is_empty() {
+        @if figure.is_some() || !super::is_empty(quotes) {
             tr { td.near colspan=(columns) {
                 @if let Some(figure) = figure { (inline(figure)) }
                 (quotes)
@@ -169,7 +169,7 @@ fn close_up(columns: usize, quotes: &Markup, figure: Option<&&Figure>) -> Markup
 }
 
 /// What the nodes logged around a fault and its healing, in a run with this number of `faults`.
-fn quotes(run: &RunDirectory, fault: &Failover, faults: usize) -> Markup {
+fn quotes(run: &RunDirectory, fault: &Failover, faults: usize) -> Html {
     let end_s = fault.healed_s.unwrap_or(fault.injected_s);
     let near = |line: &&LogLine| is_around(line.at_s, line.at_s.max(fault.asked_s).min(end_s));
     let lines: Vec<&LogLine> = run.quotes.iter().filter(near).collect();

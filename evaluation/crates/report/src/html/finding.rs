@@ -2,7 +2,7 @@
 
 use evaluation_analysis::{anomalies::episodes, assessment::Assessment, findings::Rule};
 use loadgen_record::read::{LogLine, RunDirectory, is_around};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{checks::counter_example, logs};
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
     page::heading,
 };
 
-pub(super) fn cause(Cause { title, diagram, remarks, logs }: &Cause) -> Markup {
+pub(super) fn cause(Cause { title, diagram, remarks, logs }: &Cause) -> Html {
     let text = |sentence: &Sentence| {
         html! {
             @for part in &sentence.0 { @match part { Part::Text(text) => (text), Part::Code(name) => code { (name) } } }
@@ -32,7 +32,7 @@ pub(super) fn finding(
     assessment: &Assessment,
     lines: &[LogLine],
     facts: &[(&str, String)],
-) -> Markup {
+) -> Html {
     let episodes = episodes(run, &assessment.failovers);
     let example = assessment
         .failures()

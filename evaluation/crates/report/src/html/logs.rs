@@ -4,13 +4,13 @@ use loadgen_record::{
     quantity::thousands,
     read::{LogLine, RunDirectory},
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// How many lines a quotation has at most.
 pub(super) const MAX_LINES: usize = 600;
 
 /// The first `most` of these lines. Nothing if there are none.
-pub(super) fn quote(run: &RunDirectory, lines: &[&LogLine], most: usize, is_open: bool) -> Markup {
+pub(super) fn quote(run: &RunDirectory, lines: &[&LogLine], most: usize, is_open: bool) -> Html {
     html! {
         @if !lines.is_empty() {
             details open[is_open] {

@@ -2,11 +2,11 @@
 
 use evaluation_analysis::assessment::Assessment;
 use loadgen_record::quantity::{rate, thousands};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{file, tables::Request, words};
 
-pub(super) fn table(assessment: &Assessment) -> Markup {
+pub(super) fn table(assessment: &Assessment) -> Html {
     let (curve, Request { tally, throughput, .. }) = (assessment.curve(), Request::all(assessment));
     let is_measured = assessment.load.all.due.offered > 0;
     let mut cells: Vec<(String, String)> = Vec::new();

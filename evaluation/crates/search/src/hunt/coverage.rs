@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evaluation_report::table::{Column, Table};
 use loadgen_judge::search::Spread;
 use loadgen_scenario::MemberInfo;
-use maud::Markup;
+use maud::Html;
 use serde::Serialize;
 
 use crate::hunt::{outcome::Hit, strategy::Knowledge};
@@ -103,7 +103,7 @@ impl Coverage {
         }
     }
 
-    pub(crate) fn html(&self) -> Markup {
+    pub(crate) fn html(&self) -> Html {
         let row = |kind: &'static str| {
             [kind.to_owned()].into_iter().chain(self.0.iter().map(move |one| one.cell(kind)))
         };

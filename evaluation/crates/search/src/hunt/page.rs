@@ -12,7 +12,7 @@ use evaluation_report::{
 };
 use loadgen_cli::RunArgs;
 use loadgen_record::quantity::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::hunt::{error::Result, findings::Entry, summary::Summary};
 
@@ -51,7 +51,7 @@ pub(crate) fn write(summary: &Summary, has_ended: bool) -> Result<()> {
     Ok(Folder::open(out)?.put(&name.to_string_lossy(), page("Hunt", &body, None).as_bytes())?)
 }
 
-fn finding(entry: &Entry, runs: u64, out: &Path) -> Markup {
+fn finding(entry: &Entry, runs: u64, out: &Path) -> Html {
     let files = [file::HTML, file::MARKDOWN, LEAST]
         .map(|name| Some((name, link(out, &entry.folder.as_ref()?.join(name))?)));
     html! {

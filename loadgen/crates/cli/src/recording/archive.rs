@@ -152,7 +152,7 @@ impl Archive {
 /// Whether a request only gets an acknowledgement, or goes to a host that is named for such requests.
 fn is_telemetry(one: &Exchange) -> bool {
     let Response { status, text, is_missing, .. } = &one.response;
-    let json = Some(&one.response).filter(|_| text.len() <= MAX_ACKNOWLEDGEMENT).map(Response::json);
+    let json = (text.len() <= MAX_ACKNOWLEDGEMENT).then(|| one.response.json());
     let is_content = |(key, value): (&String, &Value)| is_id(key) || value.is_object() || value.is_array();
     let is_acknowledged = match json {
         Some(Value::Object(fields)) => one.method == "POST" && !fields.iter().any(is_content),

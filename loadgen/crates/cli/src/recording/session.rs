@@ -147,10 +147,7 @@ impl Exchange {
         let may_be_refusal =
             matches!(status, 401 | 403) || (self.call.is_some() && text.contains("\"errors\""));
         let credentials = |one: &Self| (header(&one.headers, "authorization").cloned(), one.cookies.clone());
-        let own = Some(self)
-            .filter(|_| may_be_refusal)
-            .map(credentials)
-            .filter(|own| *own != (None, Vec::new()))?;
+        let own = may_be_refusal.then_some(self).map(credentials).filter(|own| *own != (None, Vec::new()))?;
         let retry = later.iter().take(NEARBY).find(|one| one.is_same_request(self))?;
         let json = self.response.json();
         let error = &json["errors"][0];

@@ -10,7 +10,6 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::ring::default_provider,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
     server::ParsedCertificate,
     sign::{CertifiedKey, SingleCertAndKey},
@@ -23,7 +22,7 @@ const MAX_PEM: u64 = 16 << 20;
 
 /// Reads the files that the settings name.
 pub(super) fn config(settings: &HttpSettings, folder: &Path) -> Result<ClientConfig, ClientError> {
-    let provider = Arc::new(default_provider());
+    let provider = veil_env::network::tls::PROVIDER.clone();
     let failed =
         |error: &dyn std::error::Error| ClientError::Setting(format!("TLS cannot be set up: {error}"));
     let trusted = match &settings.ca {

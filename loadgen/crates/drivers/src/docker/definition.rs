@@ -54,7 +54,7 @@ pub(crate) async fn hold(engine: &Engine, name: &str, body: ContainerCreateBody)
     };
     let holder = holder(name);
     create_container(engine, &holder, body).await?;
-    engine.docker.start_container(&holder, None).await.map_err(failed(format!("start {holder}")))
+    engine.docker.start_container(&holder, None).await.map(drop).map_err(failed(format!("start {holder}")))
 }
 
 /// Creates a container, but does not start it.

@@ -10,10 +10,10 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use bollard::{
     API_DEFAULT_VERSION, Docker,
     errors::Error,
-    models::{ContainerState, ContainerStateStatusEnum, SystemInfo},
+    models::{ContainerState, ContainerStateStatusEnum, ImageInspect, SystemInfo},
     query_parameters::{
-        KillContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder, RemoveContainerOptionsBuilder,
-        RemoveVolumeOptionsBuilder, WaitContainerOptionsBuilder,
+        InspectImageOptions, KillContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder,
+        RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder, WaitContainerOptionsBuilder,
     },
 };
 use futures_util::StreamExt;
@@ -52,6 +52,11 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
+    /// What the engine knows of an image.
+    pub(crate) async fn image(&self, name: &str) -> Result<ImageInspect, Error> {
+        self.docker.inspect_image(name, None::<InspectImageOptions>).await
+    }
+
     /// Finds the engine that the `docker` command uses, and agrees on a version of the API with it.
     pub(crate) async fn connect() -> Result<Self, DriverError> {
         let endpoint = Endpoint::find(|name| std::env::var(name).ok())?;

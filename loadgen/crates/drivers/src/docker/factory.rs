@@ -83,8 +83,7 @@ impl Factory {
 
     /// A named volume for each further `VOLUME` of an image. An anonymous one would not outlast an upgrade.
     async fn image_volumes(&self, node: &Container, image: &str) -> Result<Vec<Mount>, DriverError> {
-        let found =
-            node.engine.docker.inspect_image(image).await.map_err(failed(format!("inspect {image}")))?;
+        let found = node.engine.image(image).await.map_err(failed(format!("inspect {image}")))?;
         let targets = found.config.and_then(|config| config.volumes).unwrap_or_default();
         let targets: BTreeSet<_> =
             targets.iter().map(|target| format!("/{}", target.trim_matches('/'))).collect();
@@ -172,7 +171,7 @@ impl Factory {
 
 /// Makes sure that all engines have an image of the user's.
 pub(crate) async fn ensure_image(engines: &[Engine], name: &str) -> Result<(), DriverError> {
-    engines[0].docker.inspect_image(name).await.map_err(|error| {
+    engines[0].image(name).await.map_err(|error| {
         DriverError::new(format!(
             "the image {name}: {error}; pull or build it first, for instance with node.prepare"
         ))

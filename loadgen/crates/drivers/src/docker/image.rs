@@ -44,7 +44,7 @@ pub(crate) async fn ensure(engine: &Engine, program: &Path) -> Result<NodeImage,
     let read = tokio::task::spawn_blocking(move || Executable::read(&path));
     let executable = read.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
     let tag = format!("{NAME}:{}", executable.tag());
-    let found = engine.docker.inspect_image(&tag).await;
+    let found = engine.image(&tag).await;
     if let Ok(found) = found {
         return Ok(image(tag, found));
     }
@@ -55,7 +55,7 @@ pub(crate) async fn ensure(engine: &Engine, program: &Path) -> Result<NodeImage,
     while let Some(step) = steps.next().await {
         step.map_err(failed(format!("make the image {tag}")))?;
     }
-    let found = engine.docker.inspect_image(&tag).await;
+    let found = engine.image(&tag).await;
     let found = found.map_err(failed(format!("make the image {tag}")))?;
     Ok(image(tag, found))
 }
@@ -63,9 +63,7 @@ pub(crate) async fn ensure(engine: &Engine, program: &Path) -> Result<NodeImage,
 /// Sends the image to those engines that do not have it.
 pub(crate) async fn send(tag: &str, from: &Engine, to: &[Engine]) -> Result<(), DriverError> {
     // A user's tag may name an earlier build there, and engines may compute different ids for the same image.
-    let content = async |engine: &Engine| {
-        engine.docker.inspect_image(tag).await.map(|found| (found.root_fs, found.created))
-    };
+    let content = async |engine: &Engine| engine.image(tag).await.map(|found| (found.root_fs, found.created));
     let wanted = content(from).await.map_err(failed(format!("find the image {tag}")))?;
     let mut lacking = Vec::new();
     for engine in to {
@@ -76,7 +74,8 @@ pub(crate) async fn send(tag: &str, from: &Engine, to: &[Engine]) -> Result<(), 
     if lacking.is_empty() {
         return Ok(());
     }
-    let (mut saved, mut pieces) = (Vec::new(), from.docker.export_image(tag));
+    let (mut saved, mut pieces) =
+        (Vec::new(), from.docker.export_image(tag, None::<bollard::query_parameters::ExportImageOptions>));
     while let Some(piece) = pieces.next().await {
         saved.extend_from_slice(&piece.map_err(failed(format!("save the image {tag}")))?);
     }

@@ -89,7 +89,7 @@ impl ContainerCluster {
             }
         }
         let image = self.nodes()[0].inspect().await?.image.unwrap_or_default();
-        let found = self.resources.engines[0].docker.inspect_image(&image).await;
+        let found = self.resources.engines[0].image(&image).await;
         self.description.image_bytes = found.ok().and_then(|image| image.size).unwrap_or(0).unsigned_abs();
         self.description.image = image;
         self.start_nodes().await?;

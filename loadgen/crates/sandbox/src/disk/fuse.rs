@@ -11,19 +11,20 @@ use std::{
     },
     path::Path,
     sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
-    OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
+    LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
+    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, SecurityContext,
+    SetAttr, TimeOrNow, WriteFlags, XattrFlags,
 };
 use parking_lot::Mutex;
 use rustix::{
     fs::{
-        AtFlags, CWD, FallocateFlags, Mode, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, lremovexattr,
-        mknodat, statvfs, utimensat,
+        AtFlags, CWD, FallocateFlags, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, lremovexattr, mknodat,
+        statvfs, utimensat,
     },
     io::Errno,
 };
@@ -96,7 +97,7 @@ impl Adapter {
         });
     }
 
-    fn create_file(&self, request: &Request, name: Name, mode: u32, owner: Owner, reply: ReplyCreate) {
+    fn create_file(&self, request: &Request, name: Name, mode: Mode, owner: Owner, reply: ReplyCreate) {
         self.admit(self.call(request, "create", name.0, Some(&name.1)), move |device| {
             let created = device.and_then(|device| {
                 device.reserve()?;
@@ -146,6 +147,12 @@ fn timespec(time: Option<TimeOrNow>) -> Timespec {
 }
 
 impl Filesystem for Adapter {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // The parts of a large direct write have to arrive in order.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
+        Ok(())
+    }
+
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         self.entry(reply, |device| match parent.0 {
             ROOT if name == HIDDEN => Ok(SENTINEL),
@@ -161,18 +168,8 @@ impl Filesystem for Adapter {
         &self,
         request: &Request,
         INodeNo(inode): INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        SetAttr { mode, uid, gid, size, atime, mtime, .. }: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         _: bool,
         reply: ReplyAttr,
     ) {
@@ -185,7 +182,7 @@ impl Filesystem for Adapter {
                 if path.is_symlink() {
                     return Err(Errno::OPNOTSUPP.into());
                 }
-                fs::set_permissions(&path, Permissions::from_mode(mode))?;
+                fs::set_permissions(&path, Permissions::from_mode(mode.bits().into()))?;
             }
             if let Some(size) = size {
                 device.volume.truncate(inode, size)?;
@@ -212,14 +209,23 @@ impl Filesystem for Adapter {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         number: u32,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let kind = rustix::fs::FileType::from_raw_mode(mode);
-        let make = |path: &Path| Ok(mknodat(CWD, path, kind, Mode::empty(), number.into())?);
+        let kind = match kind {
+            FileType::NamedPipe => rustix::fs::FileType::Fifo,
+            FileType::CharDevice => rustix::fs::FileType::CharacterDevice,
+            FileType::BlockDevice => rustix::fs::FileType::BlockDevice,
+            FileType::Socket => rustix::fs::FileType::Socket,
+            FileType::RegularFile => rustix::fs::FileType::RegularFile,
+            FileType::Directory | FileType::Symlink => return reply.error(fuser::Errno::EINVAL),
+        };
+        let make = |path: &Path| Ok(mknodat(CWD, path, kind, rustix::fs::Mode::empty(), number.into())?);
         self.add(reply, |volume| volume.create((parent.0, name.into()), Some(mode), owner, make));
     }
 
@@ -228,9 +234,10 @@ impl Filesystem for Adapter {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let make = |path: &Path| fs::create_dir(path);
@@ -244,6 +251,7 @@ impl Filesystem for Adapter {
         name: &OsStr,
         target: &Path,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let make = |path: &Path| symlink(target, path);
@@ -259,11 +267,12 @@ impl Filesystem for Adapter {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         self.create_file(request, (parent.0, name.into()), mode, owner, reply);
@@ -273,11 +282,12 @@ impl Filesystem for Adapter {
         &self,
         request: &Request,
         _: INodeNo,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let name = self.0.lock().volume.tree.name_in_trash();
@@ -302,11 +312,12 @@ impl Filesystem for Adapter {
         inode: INodeNo,
         name: &OsStr,
         value: &[u8],
-        flags: i32,
+        flags: XattrFlags,
         _: u32,
+        _: bool,
         reply: ReplyEmpty,
     ) {
-        answer!(reply, self.at_path(inode, |path| xattr::set(path, name, value, flags)));
+        answer!(reply, self.at_path(inode, |path| xattr::set(path, name, value, flags.bits())));
     }
 
     fn removexattr(&self, _: &Request, inode: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -410,10 +421,10 @@ impl Filesystem for Adapter {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: fuser::FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let mode = FallocateFlags::from_bits_retain(mode.cast_unsigned());
+        let mode = FallocateFlags::from_bits_retain(mode.bits().cast_unsigned());
         let allocated = self.with(|device| {
             if !mode.contains(FallocateFlags::PUNCH_HOLE) {
                 device.preallocate(inode.0, offset + length)?;

@@ -35,7 +35,7 @@ impl Volume {
     pub(super) fn create(
         &mut self,
         name: Name,
-        mode: Option<u32>,
+        mode: Option<fuser::Mode>,
         owner: fuser::Owner,
         make: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<Inode> {
@@ -49,7 +49,7 @@ impl Volume {
         }
         if let Some(mode) = mode {
             let inherited = if self.tree.node(inode)?.kind.is_dir() { setgid } else { 0 };
-            fs::set_permissions(&path, Permissions::from_mode(mode | inherited))?;
+            fs::set_permissions(&path, Permissions::from_mode(u32::from(mode.bits()) | inherited))?;
         }
         Ok(inode)
     }

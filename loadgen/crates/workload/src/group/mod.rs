@@ -141,7 +141,7 @@ mod tests {
                         assert_eq!(of_image.entry(set.image).or_insert(group.clone()), &group);
                     }
                     Action::Found(_) | Action::Ask(_) => {
-                        members.entry(group.clone()).or_default().insert(action.user().clone());
+                        members.entry(group).or_default().insert(action.user().clone());
                     }
                     _ => {}
                 }

@@ -64,7 +64,7 @@ impl Inner {
         sent: Instant,
     ) -> Infallible {
         if !is_hedged(asked) {
-            return pending().await;
+            pending::<()>().await;
         }
         loop {
             let due = self.latency.lock().due(sent);

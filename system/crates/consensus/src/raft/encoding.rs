@@ -213,7 +213,7 @@ pub(crate) enum AppendEntriesResponse {
 }
 
 encoded!(
-    raft::AppendEntriesResponse<TypeConfig> as AppendEntriesResponse,
+    types::AppendAnswer as AppendEntriesResponse,
     |answer| match answer {
         Self::Success => AppendEntriesResponse::Success,
         Self::PartialSuccess(until) => AppendEntriesResponse::PartialSuccess(until.to_form()),
@@ -230,8 +230,12 @@ encoded!(
 
 encoded!(
     raft::VoteRequest<TypeConfig> as (Vote, Option<LogId>, bool),
-    |asked| (asked.vote.to_form(), asked.last_log_id.to_form(), asked.leadership_transfer),
-    |(vote, last, leadership_transfer)| Self { vote: read(vote)?, last_log_id: read(last)?, leadership_transfer }
+    |asked| (asked.vote.to_form(), asked.last_log_id.to_form(), asked.leadership_transfer_from.is_some()),
+    |(vote, last, is_transfer)| {
+        // The message does not name the leader that asked for the election. `answering` puts that in.
+        let vote = read(vote)?;
+        Self { vote, last_log_id: read(last)?, leadership_transfer_from: is_transfer.then_some(vote) }
+    }
 );
 
 encoded!(

@@ -362,7 +362,7 @@ pub(super) fn config(timing: &Timing) -> Result<Arc<Config>, StartError> {
         // See `housekeeping`.
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 512,
-        backoff: "20ms 40ms 80ms ...160ms".to_owned(),
+        backoff: Some("20ms 40ms 80ms ...160ms".to_owned()),
         ..Config::default()
     };
     let config = config.validate().map_err(|error| StartError::Config(error.to_string()))?;

@@ -25,8 +25,8 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{RPCOption, RaftNetworkFactory, v2::RaftNetworkV2},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+        VoteResponse,
     },
 };
 use parking_lot::Mutex;
@@ -323,9 +323,10 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Appended {
+        let (before, end) = (request.prev_log_id, crate::raft::types::end_of(&request));
         match self.rpc(RaftMessage::Append(request), option.hard_ttl()).await? {
-            ClusterAnswer::Append(answer) => Ok(answer),
+            ClusterAnswer::Append(answer) if let Some(result) = answer.result(before, end) => Ok(result),
             answer => Err(unexpected(&answer)),
         }
     }

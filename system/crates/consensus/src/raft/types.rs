@@ -3,6 +3,7 @@
 use std::{fmt, time::Duration};
 
 use bytes::Bytes;
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use serde::{Deserialize, Serialize};
 
 pub(super) use crate::DiskId;
@@ -79,6 +80,51 @@ openraft::declare_raft_types!(
         Node = MemberRecord,
         LeaderId = openraft::impls::leader_id_std::LeaderId<u64, NodeId>,
 );
+
+/// A follower's answer to log entries or a heartbeat.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AppendAnswer {
+    /// It has all entries of the request.
+    Success,
+    /// It has those up to this one.
+    PartialSuccess(Option<LogId>),
+    /// It lacks the entry before them.
+    Conflict,
+    /// It follows a later leader.
+    HigherVote(Vote),
+}
+
+impl AppendAnswer {
+    /// The answer to a request that ends with `end`.
+    pub(super) fn of(result: AppendResult<TypeConfig>, end: Option<LogId>) -> Self {
+        match result {
+            Ok(accepted) if accepted == end => Self::Success,
+            Ok(accepted) => Self::PartialSuccess(accepted),
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
+
+    /// What it means for a request with the entries after `before`, up to `end`. `None` if it cannot be the answer:
+    /// nothing conflicts with the beginning of the log.
+    pub(super) fn result(
+        &self,
+        before: Option<LogId>,
+        end: Option<LogId>,
+    ) -> Option<AppendResult<TypeConfig>> {
+        Some(match *self {
+            Self::Success => Ok(end),
+            Self::PartialSuccess(accepted) => Ok(accepted),
+            Self::Conflict => Err(AppendError::Conflict { log_id: before?, hint: None }),
+            Self::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
+        })
+    }
+}
+
+/// The last entry that a follower has once it accepts a request.
+pub(super) fn end_of(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
+    request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
+}
 
 pub(super) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub(super) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;

@@ -136,7 +136,7 @@ fn expired_answers_are_forgotten_a_few_at_a_time() {
         let request = RequestId::new(late + number, 1);
         let ack = Action::Acknowledge(Acknowledge { user: name("anna"), upto: 0 });
         let command = Command { request, at_ms: late + number, ..command(0, ack) };
-        fixture.directory.apply(command.clone()).unwrap();
+        fixture.directory.apply(command).unwrap();
         assert!(fixture.directory.work() < 64, "{}", fixture.directory.work());
         answers.push(fixture.directory.limits().answers);
         // A request that is out of time gets the same refusal, whether or not its answer was forgotten.

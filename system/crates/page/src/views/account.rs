@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Extension, Json, extract::State, response::Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
@@ -28,7 +28,7 @@ pub async fn show(State(app): State<Arc<App>>) -> Response {
     frame::show(&app, Tab::ACCOUNT, view).await
 }
 
-async fn view(me: LoggedIn) -> Result<Markup, Problem> {
+async fn view(me: LoggedIn) -> Result<Html, Problem> {
     let devices = me.devices().await?;
     Ok(html! {
         div.panel data-parts="devices" {
@@ -69,7 +69,7 @@ async fn view(me: LoggedIn) -> Result<Markup, Problem> {
     })
 }
 
-fn row(devices: &DeviceList, device: &ListedDevice) -> Markup {
+fn row(devices: &DeviceList, device: &ListedDevice) -> Html {
     html! {
         li {
             span {
@@ -122,7 +122,7 @@ pub async fn lock_out(State(app): State<Arc<App>>, Json(lost): Json<Lost>) -> Re
 }
 
 /// Offers a recovery code to a user who has neither that nor a password.
-pub async fn recovery_reminder(app: &App, me: &LoggedIn) -> Markup {
+pub async fn recovery_reminder(app: &App, me: &LoggedIn) -> Html {
     let is_at_risk = |DeviceList { account, .. }| {
         account.has_recovery_code == Some(false) && account.has_password == Some(false)
     };

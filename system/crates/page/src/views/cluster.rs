@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{extract::State, response::Response};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_election::balance::HealthSample;
 use veil_types::one_line;
 use veil_user::LoggedIn;
@@ -28,7 +28,7 @@ pub async fn show(State(app): State<Arc<App>>) -> Response {
     frame::show(&app, Tab::CLUSTER, move |me| view(me, events)).await
 }
 
-async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Problem> {
+async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Html, Problem> {
     let nodes = me.client.nodes();
     let answers = join_all(nodes.iter().map(|address| me.client.node(address).status(TIMEOUT))).await;
     let mut waiting = Vec::from_iter(

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_env::system_clock;
 use veil_types::ImageId;
 use veil_user::{LoggedIn, copies::Copies};
@@ -50,7 +50,7 @@ impl<'a> SecondCopies<'a> {
     }
 
     /// A few words for the heading.
-    pub fn summary(&self) -> Markup {
+    pub fn summary(&self) -> Html {
         let keepers = self.copies.keepers.iter().map(|(keeper, seen)| (keeper.as_str(), seen));
         let devices = self.copies.devices.values().map(|seen| (text("copies.device"), seen));
         let mut holders: Vec<_> = keepers.chain(devices).collect();

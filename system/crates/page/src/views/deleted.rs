@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::{Json, extract::State, response::Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use veil_peer::UndeleteError;
@@ -27,7 +27,7 @@ use crate::{
 const ROWS: usize = 200;
 
 /// A link to this page, if it has anything.
-pub async fn link(app: &App, me: &LoggedIn) -> Markup {
+pub async fn link(app: &App, me: &LoggedIn) -> Html {
     let holders = if app.news.is_away() {
         Vec::new()
     } else {
@@ -41,7 +41,7 @@ pub async fn show(State(app): State<Arc<App>>) -> Response {
     frame::show(&app, Tab::MINE, view).await
 }
 
-async fn view(me: LoggedIn) -> Result<Markup, Problem> {
+async fn view(me: LoggedIn) -> Result<Html, Problem> {
     let (kept, mut albums) = (me.kept_copies().await?, BTreeMap::<_, Vec<_>>::new());
     for copy in kept.iter().rev() {
         albums.entry(split_title(&copy.undelete.receipt.title).0).or_default().push(copy);
@@ -65,7 +65,7 @@ async fn view(me: LoggedIn) -> Result<Markup, Problem> {
     })
 }
 
-fn row(copy: &KeptCopy, user: &UserName) -> Markup {
+fn row(copy: &KeptCopy, user: &UserName) -> Html {
     let place = match copy.is_keeper {
         _ if copy.keeper == *user => "deleted.here",
         true => "deleted.with",
@@ -84,7 +84,7 @@ fn row(copy: &KeptCopy, user: &UserName) -> Markup {
     }
 }
 
-fn button(copies: &[&KeptCopy], label: &str, subject: &str) -> Markup {
+fn button(copies: &[&KeptCopy], label: &str, subject: &str) -> Html {
     html! {
         form data-to="undelete" {
             input type="hidden" name="images" value=(json!(Vec::from_iter(copies.iter().map(|copy| copy.undelete.receipt.image)))) data-json;

@@ -1,6 +1,6 @@
 //! What lies over a view: dialogs, the viewer, and the line with the last result. Updates of the page leave them alone.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_crypto::seal::MAX_ORIGINAL_BYTES;
 use veil_directory::{MAX_TITLE_LEN, MAX_VIEWS};
 use veil_user::AlbumName;
@@ -13,7 +13,7 @@ const PHOTOS: &str = "image/*,.heic,.heif,.avif";
 /// Maximum length of the message in a request. The rest of a note may have to say that it is for an album.
 const MAX_MESSAGE: usize = 180;
 
-pub fn dialogs() -> Markup {
+pub fn dialogs() -> Html {
     html! {
         aside #toast aria-label=(text("frame.result")) {
             p #said role="status" {}
@@ -45,7 +45,7 @@ pub fn dialogs() -> Markup {
 }
 
 /// The fields for users and groups. The script adds a box to tick for each contact.
-fn whom(id: &str) -> Markup {
+fn whom(id: &str) -> Html {
     html! {
         label for=(id) { (text("seal.whom")) }
         div.contacts {}
@@ -53,13 +53,13 @@ fn whom(id: &str) -> Markup {
     }
 }
 
-fn views(id: &str, value: u32) -> Markup {
+fn views(id: &str, value: u32) -> Html {
     html! {
         label.row { (text("seal.views")) input id=(id) name="views" type="number" min="1" max=(MAX_VIEWS) value=(value) required; }
     }
 }
 
-fn buttons(action: &str) -> Markup {
+fn buttons(action: &str) -> Html {
     html! {
         p.error role="alert" {}
         div.actions { button.primary { (action) } button type="button" value="" { (text("frame.cancel")) } }
@@ -67,7 +67,7 @@ fn buttons(action: &str) -> Markup {
 }
 
 /// A dialog for a change of several photos. The script writes their number into its heading.
-fn for_selected(to: &str, action: &str, fields: &Markup) -> Markup {
+fn for_selected(to: &str, action: &str, fields: &Html) -> Html {
     html! {
         dialog id=(to) aria-labelledby={ (to) "-heading" } {
             form data-to=(to) data-images { h2 id={ (to) "-heading" } { (action) } (fields) (buttons(action)) }
@@ -75,7 +75,7 @@ fn for_selected(to: &str, action: &str, fields: &Markup) -> Markup {
     }
 }
 
-fn seal() -> Markup {
+fn seal() -> Html {
     let too_large = filled("seal.too_large", &[("megabytes", &(MAX_ORIGINAL_BYTES / 1_000_000))]);
     let choice = |name: &str, checked: bool, label: &str| html! { label.choice { input id=(name) name=(name) type="checkbox" checked[checked]; (label) } };
     html! {
@@ -101,7 +101,7 @@ fn seal() -> Markup {
     }
 }
 
-fn viewer() -> Markup {
+fn viewer() -> Html {
     html! {
         dialog #picture aria-label=(text("viewer.name")) {
             div.bar {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use axum::{extract::State, response::Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_directory::{Listing, extension::album::Ending};
 use veil_env::{executor, network::Tcp};
 use veil_peer::{Library, fetch_thumbnails};
@@ -85,7 +85,7 @@ pub struct Received<'a> {
     present: Present,
 }
 
-async fn view(app: Arc<App>, me: LoggedIn) -> Result<Markup, Problem> {
+async fn view(app: Arc<App>, me: LoggedIn) -> Result<Html, Problem> {
     let mut lines = me.client.whole_list(me.user.clone()).timeout(me.timeout).await?;
     lines.retain(|line| line.owner != me.user);
     let received = Received::of(&app, &me, &lines).await?;
@@ -151,7 +151,7 @@ impl<'a> Received<'a> {
         self.files.contains_key(&image)
     }
 
-    pub fn draw(&self, section: &Section) -> Markup {
+    pub fn draw(&self, section: &Section) -> Html {
         let Section { owner, photos, .. } = section;
         let viewable: Vec<ImageId> =
             photos.iter().filter(|line| line.views_left != Some(0)).map(|line| line.image).collect();
@@ -178,7 +178,7 @@ impl<'a> Received<'a> {
         )
     }
 
-    fn tile(&self, line: &Listing, name: &str) -> Markup {
+    fn tile(&self, line: &Listing, name: &str) -> Html {
         let (image, left) = (line.image, line.views_left.unwrap_or(0));
         let state = match left {
             0 if self.endings.get(&image) == Some(&Ending::Revoked) => text("for_me.revoked").to_owned(),

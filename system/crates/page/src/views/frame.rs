@@ -1,7 +1,7 @@
 //! The frame around all views.
 
-use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{self, IntoResponse, Response};
+use maud::{DOCTYPE, Html, html};
 use veil_user::{LoggedIn, group_notices};
 
 use super::{
@@ -39,14 +39,16 @@ impl Tab {
 /// Shows a view, or the reason why it is not available.
 pub async fn show<F>(app: &App, tab: Tab, view: impl FnOnce(LoggedIn) -> F + Send + 'static) -> Response
 where
-    F: Future<Output = Result<Markup, Problem>> + 'static,
+    F: Future<Output = Result<Html, Problem>> + 'static,
 {
     let is_away = app.news.is_away();
     match app.work(move |me| with_unread(me, view, is_away)).await {
-        Ok((content, unread)) => Html(page(app, tab, unread, &content).into_string()).into_response(),
+        Ok((content, unread)) => {
+            response::Html(page(app, tab, unread, &content).into_string()).into_response()
+        }
         Err(Problem { status, sentence }) => {
             let content = html! { p.problem { (sentence) } };
-            (status, Html(page(app, tab, 0, &content).into_string())).into_response()
+            (status, response::Html(page(app, tab, 0, &content).into_string())).into_response()
         }
     }
 }
@@ -56,9 +58,9 @@ async fn with_unread<F>(
     me: LoggedIn,
     view: impl FnOnce(LoggedIn) -> F,
     is_away: bool,
-) -> Result<(Markup, usize), Problem>
+) -> Result<(Html, usize), Problem>
 where
-    F: Future<Output = Result<Markup, Problem>>,
+    F: Future<Output = Result<Html, Problem>>,
 {
     let unread = match is_away {
         true => 0,
@@ -68,7 +70,7 @@ where
 }
 
 /// A whole document. Only pages for browsers that were let in may `reveal` the secrets.
-pub fn document(access: &Access, title: &str, reveal: bool, body: &Markup) -> Markup {
+pub fn document(access: &Access, title: &str, reveal: bool, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang=(text("frame.language")) {
@@ -91,7 +93,7 @@ pub fn document(access: &Access, title: &str, reveal: bool, body: &Markup) -> Ma
     }
 }
 
-fn page(app: &App, tab: Tab, unread: usize, content: &Markup) -> Markup {
+fn page(app: &App, tab: Tab, unread: usize, content: &Html) -> Html {
     let has_photos = [Tab::MINE, Tab::FOR_ME].contains(&tab);
     let body = html! {
         body data-user=(app.user()) {
@@ -129,7 +131,7 @@ fn page(app: &App, tab: Tab, unread: usize, content: &Markup) -> Markup {
 }
 
 /// The bar with what can be done with the selected photos.
-fn selection(tab: Tab) -> Markup {
+fn selection(tab: Tab) -> Html {
     let is_own = tab == Tab::MINE;
     html! {
         div #selection hidden {

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_directory::Listing;
 use veil_env::moment;
 use veil_types::{ImageId, RequestId, UserName, one_line};
@@ -78,7 +78,7 @@ impl Section {
     }
 
     /// The section: its heading, what is said `about` it, its `actions`, some `notes`, and its `grid`.
-    pub fn draw(&self, about: &Markup, actions: &Markup, notes: &Markup, grid: &Markup) -> Markup {
+    pub fn draw(&self, about: &Html, actions: &Html, notes: &Html, grid: &Html) -> Html {
         let Self { owner, name, is_album, .. } = self;
         let key = format!("{owner} {is_album} {name}");
         let day = html! { time datetime=(moment(sealed_ms(self.newest))) data-day { (moment(sealed_ms(self.newest))) } };
@@ -100,7 +100,7 @@ impl Section {
             (grid)
         };
         // With this, the script need not read a section again that has not changed.
-        let version = blake3::hash(content.0.as_bytes()).to_hex();
+        let version = blake3::hash(content.clone().into_string().as_bytes()).to_hex();
         let version: &str = &version[..16];
         html! {
             section.(hue(&key)) data-version=(version) data-parts=(key) data-owner=(owner) data-album=[is_album.then_some(name)] {
@@ -111,7 +111,7 @@ impl Section {
 
     /// The grid. `tile` draws a photo, which has this name. Its first element has to be a link or a button with the
     /// id of the image.
-    pub fn grid(&self, tile: impl Fn(&Listing, &str) -> Markup) -> Markup {
+    pub fn grid(&self, tile: impl Fn(&Listing, &str) -> Html) -> Html {
         let named = |(number, line): (usize, &Listing)| match split_title(&line.title).1 {
             "" => tile(line, &filled("gallery.numbered", &[("number", &(number + 1))])),
             name => tile(line, &one_line(name)),
@@ -127,7 +127,7 @@ impl Section {
 }
 
 /// The box with which a photo is selected.
-pub fn selector(name: &str) -> Markup {
+pub fn selector(name: &str) -> Html {
     html! { input type="checkbox" aria-label=(spoken(text("gallery.select"), &name)); }
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::{Json, extract::State, response::Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::Value;
 use veil_directory::{Acknowledge, AnswerRequest, Ask, Listing, Notice};
@@ -31,7 +31,7 @@ pub async fn show(State(app): State<Arc<App>>) -> Response {
     frame::show(&app, Tab::INBOX, view).await
 }
 
-async fn view(me: LoggedIn) -> Result<Markup, Problem> {
+async fn view(me: LoggedIn) -> Result<Html, Problem> {
     let (inbox, requests) = (me.inbox().await?, Requests::of(&me, &me.own_images().await?).await?);
     let mut groups = group_notices(&inbox.notices, &inbox.titles);
     // These are shown once, with their buttons.
@@ -108,7 +108,7 @@ impl Requests {
     }
 
     /// The requests with their buttons: those for a section, or else all.
-    pub fn rows(&self, section: Option<&Section>) -> Markup {
+    pub fn rows(&self, section: Option<&Section>) -> Html {
         let images: Option<BTreeSet<ImageId>> = section.map(|section| section.images().into_iter().collect());
         let meant: Vec<_> = self
             .0
@@ -148,7 +148,7 @@ fn asks_for(user: &UserName, count: u32, note: &str, of: &str) -> String {
 }
 
 /// A form that grants views, or refuses them if there is no number. `asks` is the request in words.
-fn answer_form(image: ImageId, user: &UserName, views: Option<u32>, is_album: bool, asks: &str) -> Markup {
+fn answer_form(image: ImageId, user: &UserName, views: Option<u32>, is_album: bool, asks: &str) -> Html {
     let answer = text(if views.is_some() { "inbox.grant" } else { "inbox.refuse" });
     html! {
         form data-to="answer" {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{Json, extract::State};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::Value;
 use veil_directory::Listing;
@@ -32,7 +32,7 @@ pub async fn of_user(
     me: &LoggedIn,
     present: &Present,
     others: &[&UserName],
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let (keepers, copies) = (me.keepers().await?, sightings(app, me).await);
     let own = if keepers.is_empty() { Vec::new() } else { me.own_images().await? };
     let mut stuck = app.news.stuck();
@@ -67,7 +67,7 @@ fn held(seen: &Sighting, own: &[Listing]) -> usize {
 }
 
 /// What is known about a keeper's copies of the user's `own` photos.
-fn state(seen: Option<&Sighting>, is_online: bool, own: &[Listing]) -> Markup {
+fn state(seen: Option<&Sighting>, is_online: bool, own: &[Listing]) -> Html {
     let Some(seen) = seen else { return html! { (text("keepers.unseen")) } };
     let count = held(seen, own);
     html! {
@@ -80,7 +80,7 @@ fn state(seen: Option<&Sighting>, is_online: bool, own: &[Listing]) -> Markup {
 }
 
 /// The panel with those for whom the user keeps photos, and those of the `others` who ask for that.
-pub async fn for_others(app: &App, me: &LoggedIn, others: &[&UserName]) -> Result<Markup, Problem> {
+pub async fn for_others(app: &App, me: &LoggedIn, others: &[&UserName]) -> Result<Html, Problem> {
     let agreed = me.home.keeps_for(&me.user)?;
     let mut by_option = BTreeSet::new();
     for whom in app.news.keep_for() {
@@ -133,7 +133,7 @@ const REMOVE: Action = Action { to: "keeper", name: "people.remove", sure: Some(
 const AGREE: Action = Action { to: "keep-for", name: "keepers.agree", sure: None };
 const STOP: Action = Action { to: "keep-for", name: "keepers.stop", sure: Some("keepers.stop_sure") };
 
-fn row(whom: &str, about: &Markup, action: Option<&Action>) -> Markup {
+fn row(whom: &str, about: &Html, action: Option<&Action>) -> Html {
     html! {
         li {
             (avatar(whom))
@@ -149,7 +149,7 @@ fn row(whom: &str, about: &Markup, action: Option<&Action>) -> Markup {
     }
 }
 
-fn by_name(to: &str, field: &str, button: &str) -> Markup {
+fn by_name(to: &str, field: &str, button: &str) -> Html {
     html! {
         form data-to=(to) {
             input name="whom" required spellcheck="false" autocomplete="off" list="others" aria-label=(field) placeholder=(field);

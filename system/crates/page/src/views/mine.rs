@@ -7,7 +7,7 @@ use std::{
 };
 
 use axum::{extract::State, http::HeaderMap, response::Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_directory::{Listing, extension::dump::Restores};
 use veil_env::system_clock;
 use veil_peer::{Library, about_file};
@@ -39,7 +39,7 @@ pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
     frame::show(&app, Tab::MINE, move |me| view(shared, me, remembered)).await
 }
 
-async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
+async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Html, Problem> {
     let library = Library::of(&me.home, &me.user)?;
     // Before the list, or a photo that is being sealed would seem to be withdrawn.
     let files = library.files()?;
@@ -144,7 +144,7 @@ fn draw(
     copies: &SecondCopies<'_>,
     library: &Library,
     files: &BTreeMap<ImageId, PathBuf>,
-) -> Markup {
+) -> Html {
     let viewers = sharing.map(|photos| overview(photos.iter().copied()));
     let about = html! {
         @if let Some(viewers) = &viewers {
@@ -171,7 +171,7 @@ fn draw(
 }
 
 /// The buttons that share all photos of a section, and take them back.
-pub fn share_and_revoke(section: &Section, may_be_shared: bool) -> Markup {
+pub fn share_and_revoke(section: &Section, may_be_shared: bool) -> Html {
     html! {
         button type="button" data-open="share" aria-label=(section.spoken(text("gallery.share"))) { (Icon::SHARE) span { (text("gallery.share")) } }
         @if may_be_shared {
@@ -188,7 +188,7 @@ pub fn grid(
     library: &Library,
     files: &BTreeMap<ImageId, PathBuf>,
     badge: impl Fn(ImageId) -> Option<String>,
-) -> Markup {
+) -> Html {
     let tiles = section.grid(|Listing { image, title, .. }, name| {
         // Every section has a "Photo 1".
         let file = split_title(title).1.is_empty().then(|| format!("{} - {name}", one_line(&section.name)));

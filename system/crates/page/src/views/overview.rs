@@ -7,7 +7,7 @@ use axum::{
     http::HeaderMap,
     response::Response,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_directory::{MAX_VIEWS, View};
 use veil_peer::{Delivery, Library, deliveries, undelivered};
 use veil_types::{ImageId, one_line};
@@ -62,7 +62,7 @@ async fn view(
     me: LoggedIn,
     image: String,
     remembered: Option<Remembered>,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let image = image.parse::<ImageId>().map_err(Problem::bad)?;
     let library = Library::of(&me.home, &me.user)?;
     let (mut lines, is_answered) = match me.client.whole_list(me.user.clone()).timeout(me.timeout).await {
@@ -126,7 +126,7 @@ async fn view(
 }
 
 /// What the user can do with somebody else's image.
-async fn of_other(app: &App, me: &LoggedIn, section: &Section, image: ImageId) -> Result<Markup, Problem> {
+async fn of_other(app: &App, me: &LoggedIn, section: &Section, image: ImageId) -> Result<Html, Problem> {
     let received = Received::of(app, me, &section.photos).await?;
     Ok(html! {
         div.overview.single data-parts="overview" {
@@ -146,7 +146,7 @@ async fn of_other(app: &App, me: &LoggedIn, section: &Section, image: ImageId) -
     })
 }
 
-async fn viewers_of_one(me: &LoggedIn, photo: &Sharing) -> Result<Markup, Problem> {
+async fn viewers_of_one(me: &LoggedIn, photo: &Sharing) -> Result<Html, Problem> {
     let image = photo.details.image;
     let waiting =
         photo.details.grants.iter().filter(|(_, grant)| grant.left > 0).map(|(user, _)| user.clone());
@@ -168,7 +168,7 @@ async fn viewers_of_one(me: &LoggedIn, photo: &Sharing) -> Result<Markup, Proble
     })
 }
 
-async fn viewers_of_all(me: &LoggedIn, all: &[Arc<Sharing>]) -> Markup {
+async fn viewers_of_all(me: &LoggedIn, all: &[Arc<Sharing>]) -> Html {
     let (viewers, present) = (overview(all.iter().map(Arc::as_ref)), Present::of(me).await);
     let access = me.access(&all.iter().map(|photo| photo.details.image).collect::<Vec<_>>()).await;
     let delivery = |whom: &UserOrGroup| {
@@ -217,7 +217,7 @@ fn state(delivery: Option<&Delivery>) -> &'static str {
 }
 
 /// A form that sets the number of views that a user or group has left. Without `whom`, it has a field for the name.
-fn grant_form(image: ImageId, whom: Option<&str>, left: u32) -> Markup {
+fn grant_form(image: ImageId, whom: Option<&str>, left: u32) -> Html {
     let about = whom.unwrap_or(text("image.whom"));
     html! {
         form data-to="grant" {
@@ -232,7 +232,7 @@ fn grant_form(image: ImageId, whom: Option<&str>, left: u32) -> Markup {
     }
 }
 
-fn last_views(all: &[Arc<Sharing>]) -> Markup {
+fn last_views(all: &[Arc<Sharing>]) -> Html {
     let mut seen: Vec<(&View, &str)> = Vec::new();
     for photo in all {
         seen.extend(photo.views.iter().map(|view| (view, split_title(&photo.details.title).1)));
@@ -250,7 +250,7 @@ fn last_views(all: &[Arc<Sharing>]) -> Markup {
 }
 
 /// A chart of the views on each of the days up to the last one.
-fn chart(times_ms: &[u64]) -> Markup {
+fn chart(times_ms: &[u64]) -> Html {
     let today = times_ms.iter().max().map_or(0, |at_ms| at_ms / DAY_MS);
     let mut days = BTreeMap::<u64, u64>::new();
     for at_ms in times_ms {

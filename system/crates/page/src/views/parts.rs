@@ -1,6 +1,6 @@
 //! Small parts that several views have.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_env::moment;
 
 /// A line drawing, as a path in a square of 24 units.
@@ -31,9 +31,9 @@ impl Icon {
     pub const SHARE: Self = Self("M12 15V3M8 7l4-4 4 4M5 12v8h14v-8");
 }
 
-impl maud::Render for Icon {
-    fn render(&self) -> Markup {
-        html! { svg.icon viewBox="0 0 24 24" aria-hidden="true" { path d=(self.0) {} } }
+impl maud::ToHtml for Icon {
+    fn append_html_to(&self, output: &mut maud::Output) {
+        output.push(html! { svg.icon viewBox="0 0 24 24" aria-hidden="true" { path d=(self.0) {} } });
     }
 }
 
@@ -43,19 +43,19 @@ pub fn hue(name: &str) -> String {
 }
 
 /// The first letter of a user's or a group's name in a circle.
-pub fn avatar(name: &str) -> Markup {
+pub fn avatar(name: &str) -> Html {
     let letter = name.trim_start_matches('@').chars().next().unwrap_or('?');
     html! { span.avatar.(hue(name)) aria-hidden="true" data-letter=(letter) {} }
 }
 
 /// A time, which the script formats for the user's locale.
-pub fn time(at_ms: u64) -> Markup {
+pub fn time(at_ms: u64) -> Html {
     let at = moment(at_ms);
     html! { time datetime=(at) { (at) } }
 }
 
 /// What a view shows in place of an empty list.
-pub fn nothing_yet(icon: Icon, heading: &str, advice: &str, actions: &Markup) -> Markup {
+pub fn nothing_yet(icon: Icon, heading: &str, advice: &str, actions: &Html) -> Html {
     html! {
         div.nothing {
             div.stack aria-hidden="true" { span.hue0 {} span.hue3 {} span.hue1 { (icon) } }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::HeaderMap, response::Response};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use qrcode::{Color, EcLevel, QrCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ async fn look_at(me: &LoggedIn, (name, role): (GroupName, Role)) -> Result<Group
     Ok(Group { name, role, members, asking })
 }
 
-async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
+async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Html, Problem> {
     let mine = me.client.groups_of(me.user.clone()).timeout(me.timeout).await?;
     let groups = join_all(mine.into_iter().map(|group| look_at(&me, group))).await;
     let groups = groups.into_iter().collect::<Result<Vec<Group>, Problem>>()?;
@@ -124,7 +124,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
     })
 }
 
-fn group_section(group: &Group) -> Markup {
+fn group_section(group: &Group) -> Html {
     let is_admin = group.role == Role::Admin;
     html! {
         h3 { (group.name) }
@@ -157,7 +157,7 @@ fn group_section(group: &Group) -> Markup {
 }
 
 /// A form for an action on a member of a group, or on a user who asks to join.
-pub fn member_form(group: &GroupName, user: &UserName, what: &str, button: &str) -> Markup {
+pub fn member_form(group: &GroupName, user: &UserName, what: &str, button: &str) -> Html {
     let member = filled("people.member", &[("user", user), ("group", group)]);
     html! {
         form data-to="member" {
@@ -168,7 +168,7 @@ pub fn member_form(group: &GroupName, user: &UserName, what: &str, button: &str)
     }
 }
 
-fn block_form(user: &UserName, what: &str, button: &str) -> Markup {
+fn block_form(user: &UserName, what: &str, button: &str) -> Html {
     html! {
         form data-to="block" {
             input type="hidden" name="user" value=(user);
@@ -361,7 +361,7 @@ async fn make_invitation(me: LoggedIn, authority: Fingerprint) -> Result<(String
 }
 
 /// A QR code. `None` if the text is too long.
-fn qr(invitation: &str) -> Option<Markup> {
+fn qr(invitation: &str) -> Option<Html> {
     // Capital letters make a smaller code.
     let code = QrCode::with_error_correction_level(invitation.to_ascii_uppercase(), EcLevel::L).ok()?;
     let width = code.width();

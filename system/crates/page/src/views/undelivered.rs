@@ -1,12 +1,12 @@
 //! Says who lacks photos of the user, and why.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use veil_peer::undelivered::{Reason, Undelivered};
 
 use crate::words::{filled, listed, photos, text};
 
 /// A note for each reason. `all` is sorted by it.
-pub fn notes(all: &[Undelivered]) -> Markup {
+pub fn notes(all: &[Undelivered]) -> Html {
     html! {
         @for same in all.chunk_by(|a, b| a.reason == b.reason) {
             @let whom = listed(same.iter().map(|one| format!("{} ({})", one.user, photos(one.images.len()))));

@@ -157,7 +157,7 @@ impl Surveyor {
         let (me, library) = (self.me.clone(), self.library.library().clone());
         let read = off_thread(move || {
             me.undeletable();
-            Some(library.own_trash()).filter(|_| !me.journal().is_check_due())
+            (!me.journal().is_check_due()).then(|| library.own_trash())
         });
         read.await.ok().flatten().unwrap_or_default()
     }

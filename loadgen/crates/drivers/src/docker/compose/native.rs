@@ -35,9 +35,7 @@ pub(super) async fn replace(
     }
     let mut pull = vec!["pull"];
     for (image, names) in &users {
-        if plan.config["services"][names[0]]["pull_policy"] != "never"
-            && engine.docker.inspect_image(image).await.is_err()
-        {
+        if plan.config["services"][names[0]]["pull_policy"] != "never" && engine.image(image).await.is_err() {
             pull.push(names[0]);
         }
     }

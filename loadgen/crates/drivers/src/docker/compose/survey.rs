@@ -118,7 +118,7 @@ impl Image {
 
     /// Fills the gaps from its base, if the engine has that.
     async fn inherit(&mut self, engine: &Engine) {
-        let found = engine.docker.inspect_image(&self.base).await;
+        let found = engine.image(&self.base).await;
         let Some(config) = found.ok().and_then(|image| image.config) else { return };
         if self.exposed.is_empty() {
             self.exposed.extend(config.exposed_ports.iter().flatten().filter_map(|port| tcp_port(port)));

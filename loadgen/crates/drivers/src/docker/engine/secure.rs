@@ -11,7 +11,6 @@ use tokio_rustls::{
     client::TlsStream,
     rustls::{
         ClientConfig, RootCertStore,
-        crypto::ring,
         pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
         version::TLS13,
     },
@@ -50,7 +49,7 @@ impl SecureEngine {
         let secret =
             PrivateKeyDer::from_pem_slice(pem(&key)?.as_bytes()).map_err(|error| unusable(&key, &error))?;
         let own = certificates.join("cert.pem");
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ClientConfig::builder_with_provider(veil_env::network::tls::PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
             .map_err(DriverError::new)?
             .with_root_certificates(roots)

@@ -161,7 +161,7 @@ impl Log {
         let rest = &bytes[at..];
         let Some((head, behind)) = rest.split_at_checked(BATCH_HEAD) else { return Some(None) };
         let Some((sequence, length)) = batch_head(head) else {
-            let mut heads = behind.chunks_exact(BATCH_HEAD).filter_map(batch_head);
+            let mut heads = behind.as_chunks::<BATCH_HEAD>().0.iter().filter_map(|head| batch_head(head));
             let is_later = |(sequence, _)| self.sequence.is_none_or(|expected| sequence > expected);
             return (is_zero(behind) || is_zero(head) && !heads.any(is_later)).then_some(None);
         };

@@ -229,7 +229,8 @@ impl<'a> BatchReader<'a> {
 
     /// Whether a later batch begins at or after `from`.
     fn goes_on(&self, from: usize) -> bool {
-        let mut heads = self.bytes[from..].chunks_exact(ALIGN).filter_map(read_batch_head);
+        let mut heads =
+            self.bytes[from..].as_chunks::<ALIGN>().0.iter().filter_map(|head| read_batch_head(head));
         heads.any(|(sequence, _)| self.sequence.is_none_or(|expected| sequence > expected))
     }
 

@@ -3,10 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::future::BoxFuture;
-use openraft::{
-    async_runtime::watch::WatchReceiver,
-    raft::{AppendEntriesResponse, VoteRequest},
-};
+use openraft::{async_runtime::watch::WatchReceiver, raft::VoteRequest};
 use tokio::time::Instant;
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::{
@@ -18,6 +15,7 @@ use super::{
     contacts::HOLD,
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
 };
+use crate::raft::types::AppendAnswer;
 use crate::{
     Judgement,
     raft::{
@@ -183,7 +181,7 @@ impl Consensus {
                     && !is_planted(Mutant::ConfirmationAfterFlush)
                     && self.housekeeping.log.vote() == Some(append.vote)
                 {
-                    return ClusterAnswer::Append(AppendEntriesResponse::Success);
+                    return ClusterAnswer::Append(AppendAnswer::Success);
                 }
                 let now = Instant::now();
                 if self.disk_hangs(now) {
@@ -195,19 +193,18 @@ impl Consensus {
                         waited.as_millis()
                     ));
                 }
+                let end = crate::raft::types::end_of(&append);
                 let answer = self.raft.append_entries(append).await;
-                or_failed(answer, ClusterAnswer::Append)
+                or_failed(answer, |result| ClusterAnswer::Append(AppendAnswer::of(result, end)))
             }
             // The leader itself asked for this election, so its lease does not count.
-            RaftMessage::Vote(vote) if vote.leadership_transfer => self.vote(vote).await,
-            RaftMessage::Vote(mut vote) => match self.defend_leader().await {
+            RaftMessage::Vote(vote) if vote.leadership_transfer_from.is_some() => {
+                self.vote(self.despite_lease(vote)).await
+            }
+            RaftMessage::Vote(vote) => match self.defend_leader().await {
                 Some(refused) => refused,
-                None => {
-                    // This flag makes openraft ignore the leader's lease. openraft still compares the logs
-                    // and writes the vote to disk.
-                    vote.leadership_transfer |= self.is_stepping_down();
-                    self.vote(vote).await
-                }
+                None if self.is_stepping_down() => self.vote(self.despite_lease(vote)).await,
+                None => self.vote(vote).await,
             },
             RaftMessage::PreVote(vote) => match self.defend_leader().await.or_else(|| self.contest(&vote)) {
                 Some(refused) => refused,
@@ -249,6 +246,12 @@ impl Consensus {
             RaftMessage::Ping(vote) => self.answer_ping(vote),
             RaftMessage::Rest(vote) => self.answer_quiescence(vote, connection),
         }
+    }
+
+    /// Makes openraft ignore the lease of this node's leader. It still compares the logs and writes the vote to disk.
+    fn despite_lease(&self, request: VoteRequest<TypeConfig>) -> VoteRequest<TypeConfig> {
+        let leader = self.raft.server_metrics().borrow_watched().vote;
+        VoteRequest { leadership_transfer_from: Some(leader), ..request }
     }
 
     /// Lets openraft decide about a vote.

@@ -9,7 +9,7 @@ use futures_util::{
 };
 use openraft::{
     errors::Unreachable,
-    raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
+    raft::{AppendEntriesRequest, AppendResult},
 };
 use tokio::time::{Instant, Sleep, sleep};
 use veil_wire::connection::CallError;
@@ -21,6 +21,7 @@ use super::{
     message::{ClusterAnswer, RaftMessage},
     unexpected,
 };
+use crate::raft::types::AppendAnswer;
 use crate::{
     WriteStage,
     raft::types::{LogId, TypeConfig},
@@ -43,7 +44,7 @@ pub(super) const MAX_SHARED: usize = 64 << 10;
 pub(super) const COMMIT_DELAY: Duration = Duration::from_millis(1);
 
 /// The result of an append request.
-pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
+pub(super) type Appended = Result<AppendResult<TypeConfig>, RpcError>;
 
 /// Append requests, some of them in flight.
 pub(super) struct Appending<'a, S> {
@@ -241,7 +242,7 @@ where
             _ => {}
         }
         // The follower may be gone, or may have been restored from a copy since it voted.
-        if !matches!(answer, Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)))) {
+        if !matches!(answer, Some(Ok(ClusterAnswer::Append(AppendAnswer::Success)))) {
             self.link.voter_logs.forget(self.link.target);
         }
         let Some(answer) = answer else { return Err(failed(self.link.lost())) };
@@ -250,26 +251,22 @@ where
             self.link.contacts.answered(self.link.target);
         }
         match self.link.understood(answer)? {
-            // A follower accepts a request completely or not at all, and nothing can conflict with the
-            // beginning of the log.
-            ClusterAnswer::Append(answer @ AppendEntriesResponse::PartialSuccess(_)) => {
+            // A follower accepts a request completely or not at all.
+            ClusterAnswer::Append(answer @ AppendAnswer::PartialSuccess(_)) => {
                 Err(unexpected(&ClusterAnswer::Append(answer)))
             }
-            ClusterAnswer::Append(answer @ AppendEntriesResponse::Conflict) if before.is_none() => {
-                Err(unexpected(&ClusterAnswer::Append(answer)))
-            }
-            ClusterAnswer::Append(answer) => {
-                if matches!(answer, AppendEntriesResponse::Success | AppendEntriesResponse::Conflict) {
+            ClusterAnswer::Append(answer) if let Some(result) = answer.result(before, end) => {
+                if matches!(answer, AppendAnswer::Success | AppendAnswer::Conflict) {
                     self.link.contacts.confirmations.note(self.link.target, term, sent);
                 }
                 if let Some(took) = took {
                     self.link.stages.record(WriteStage::Replicate, took);
                 }
-                if let (AppendEntriesResponse::Success, Some(_), Some(entry)) = (&answer, took, end) {
+                if let (AppendAnswer::Success, Some(_), Some(entry)) = (&answer, took, end) {
                     let MemberLink { contacts, target, record, .. } = &*self.link;
                     contacts.promises.acknowledge(*target, record.disk, term, entry);
                 }
-                Ok(answer.into_stream_result(before, end))
+                Ok(result)
             }
             answer => Err(unexpected(&answer)),
         }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 use veil_directory::{Action, Actor, Applied};
 use veil_election::{CoordinatorAnswer, CoordinatorRequest};
 use veil_types::{NodeId, RequestId};
 
+use crate::raft::types::AppendAnswer;
 use crate::{
     BarrierError, ProposeError,
     raft::{
@@ -139,7 +139,7 @@ pub struct SnapshotPiece {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ClusterAnswer {
     /// To [`RaftMessage::Append`].
-    Append(#[serde(with = "encoding")] AppendEntriesResponse<TypeConfig>),
+    Append(#[serde(with = "encoding")] AppendAnswer),
     /// To [`RaftMessage::Vote`] and [`RaftMessage::PreVote`].
     Vote(#[serde(with = "encoding")] VoteResponse<TypeConfig>),
     /// To [`RaftMessage::TransferLeader`].

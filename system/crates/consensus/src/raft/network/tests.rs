@@ -19,6 +19,7 @@ use super::{
     appending::{APPENDS, COMMIT_DELAY, MAX_IN_FLIGHT, MAX_SHARED},
     *,
 };
+use crate::raft::types::AppendAnswer;
 use crate::raft::{
     snapshot::MachineState,
     tracking::clocks::Clocks,
@@ -27,7 +28,7 @@ use crate::raft::{
 
 /// An append request that the follower received: the index of its last entry, the sender for its response, and the index
 /// before its entries with their number.
-type Came = (u64, oneshot::Sender<AppendEntriesResponse<TypeConfig>>, (u64, usize));
+type Came = (u64, oneshot::Sender<AppendAnswer>, (u64, usize));
 
 struct Follower(mpsc::UnboundedSender<Came>);
 
@@ -151,10 +152,10 @@ async fn appends_do_not_wait_for_one_another_and_are_answered_in_order() {
 
     // The response to the second one arrives first, and has to wait for the first one.
     let (_, second, _) = asked.remove(1);
-    second.send(AppendEntriesResponse::Success).unwrap();
+    second.send(AppendAnswer::Success).unwrap();
     assert!(timeout(WHILE, answers.next()).await.is_err());
     let (_, first, _) = asked.remove(0);
-    first.send(AppendEntriesResponse::Success).unwrap();
+    first.send(AppendAnswer::Success).unwrap();
     for index in [1, 2] {
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(index))));
     }
@@ -181,7 +182,7 @@ async fn a_distant_follower_has_an_append_in_flight_for_each_millisecond_up_to_a
         let mut asked = drain(&mut came);
         assert_eq!(asked.len(), expected);
 
-        asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
+        asked.remove(0).1.send(AppendAnswer::Success).unwrap();
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
         assert!(timeout(2 * WHILE, answers.next()).await.is_err());
         assert_eq!(indexes(&drain(&mut came)), [expected as u64 + 1]);
@@ -207,7 +208,7 @@ async fn catch_up(rate: f64, entry_bytes: usize) -> f64 {
             tokio::time::sleep_until(at).await;
             assert!(before <= last, "entries after {last} were left out");
             last = last.max(before + count as u64);
-            let _ = answer.send(AppendEntriesResponse::Success);
+            let _ = answer.send(AppendAnswer::Success);
         }
     });
     let proposal = Proposal::of_first_release(&vec![0; entry_bytes]);
@@ -257,7 +258,7 @@ async fn appends_move_to_the_leaders_own_connection_only_when_none_is_in_flight(
     for (index, answer, _) in asked {
         assert!(timeout(WHILE, answers.next()).await.is_err());
         assert_eq!(indexes(&drain(&mut came)), [0; 0], "{index} is not answered yet");
-        answer.send(AppendEntriesResponse::Success).unwrap();
+        answer.send(AppendAnswer::Success).unwrap();
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(index))));
     }
     assert!(timeout(WHILE, answers.next()).await.is_err());
@@ -297,7 +298,7 @@ async fn an_answer_commits_at_once_but_confirms_the_leader_only_for_its_own_requ
     let asked = drain(&mut came);
     assert_eq!(indexes(&asked), [1, 1]);
     for ((_, answer, _), age) in asked.into_iter().zip([3 * WHILE, 2 * WHILE]) {
-        answer.send(AppendEntriesResponse::Success).unwrap();
+        answer.send(AppendAnswer::Success).unwrap();
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
         assert_eq!(confirmations.age(1, 1, &[1, 2]), Some(age));
     }
@@ -330,9 +331,9 @@ async fn a_conflict_names_what_came_before() {
     let requests = stream::iter([request(7)]);
     let mut answers = leader.stream_append(requests, RPCOption::new(WHILE)).await.unwrap();
     assert!(timeout(WHILE, answers.next()).await.is_err());
-    drain(&mut came).remove(0).1.send(AppendEntriesResponse::Conflict).unwrap();
+    drain(&mut came).remove(0).1.send(AppendAnswer::Conflict).unwrap();
     let answer = answers.next().await.unwrap().unwrap();
-    assert!(matches!(&answer, Err(openraft::raft::StreamAppendError::Conflict(before)) if *before == id(6)));
+    assert!(matches!(&answer, Err(openraft::raft::AppendError::Conflict { log_id, .. }) if *log_id == id(6)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,7 +15,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::{
     async_runtime::watch::WatchReceiver as _,
     errors::{LinearizableReadError, RaftError},
-    raft::{AppendEntriesResponse, linearizable_read::LinearizerOption},
+    raft::linearizable_read::LinearizerOption,
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -29,6 +29,7 @@ use veil_types::{
 };
 use veil_wire::{client::Leadership, frame::Link, links::Links};
 
+use crate::raft::types::AppendAnswer;
 use crate::{
     BarrierError,
     raft::{
@@ -190,7 +191,7 @@ async fn confirmed_index(
     // This accepts any heartbeat within openraft's lease, which proves nothing. Its own fresh round would wait for the
     // heartbeat in flight, and for the followers' disks.
     let committed = match raft.get_read_linearizer(LinearizerOption::new(None, true)).await {
-        Ok(linearizer) => *linearizer.read_log_id(),
+        Ok(linearizer) => *linearizer.read_log_id().log_id(),
         Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_))) => {
             return Err(BarrierError::NotLeader);
         }
@@ -246,7 +247,7 @@ async fn still_follows(contacts: &Contacts, record: &MemberRecord, vote: Vote) {
     loop {
         let asked = is_planted(Mutant::DroppedLateAnswer).then(Instant::now);
         if let Some(contact) = contacts.get(record.member.id, record)
-            && let Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)) =
+            && let Ok(ClusterAnswer::Append(AppendAnswer::Success)) =
                 contact.call(&contacts.probe(record, vote)).await
             && asked.is_none_or(|asked| asked.elapsed() <= Duration::from_millis(25))
         {

@@ -4,7 +4,7 @@ use openraft::{
     EntryPayload,
     async_runtime::watch::WatchReceiver,
     entry::RaftEntry,
-    raft::{AppendEntriesRequest, AppendEntriesResponse, VoteResponse},
+    raft::{AppendEntriesRequest, VoteResponse},
     vote::leader_id_std::CommittedLeaderId,
 };
 use veil_env::network::Pipes;
@@ -16,6 +16,7 @@ use veil_wire::{
 };
 
 use super::*;
+use crate::raft::types::AppendAnswer;
 use crate::raft::types::{Entry, LogId, MemberRecord, Membership, Vote};
 
 pub(super) fn record(disk: DiskId) -> MemberRecord {
@@ -167,7 +168,7 @@ impl Service for Follower {
             }
             RaftMessage::Append(_) => {
                 drop(self.taking.acquire().await.unwrap());
-                ClusterAnswer::Append(AppendEntriesResponse::Success)
+                ClusterAnswer::Append(AppendAnswer::Success)
             }
             message => panic!("{message:?}"),
         }

@@ -35,7 +35,7 @@ fn three(disk: DiskId, padding: usize) -> Membership {
     Membership::new(vec![BTreeSet::from([1, 2, 3])], (1..=3).map(record).collect::<BTreeMap<_, _>>()).unwrap()
 }
 
-fn entry(index: u64, payload: EntryPayload<Proposal, NodeId, MemberRecord>) -> Vec<u8> {
+fn entry(index: u64, payload: EntryPayload<Proposal, Membership>) -> Vec<u8> {
     encoding::encode(&Entry { log_id: log_id(index), payload }).unwrap()
 }
 
@@ -43,7 +43,7 @@ fn journal(disk: &Memory) -> Journal {
     Journal::open(disk.open_log().unwrap(), disk_id(1), SHORT).unwrap()
 }
 
-fn append(journal: &mut Journal, index: u64, payload: EntryPayload<Proposal, NodeId, MemberRecord>) {
+fn append(journal: &mut Journal, index: u64, payload: EntryPayload<Proposal, Membership>) {
     journal.push(&LogRecord::Entry { index, bytes: &entry(index, payload) }).unwrap();
 }
 

@@ -43,6 +43,7 @@ use crate::network::{BoxedStream, Listener, Network, Opening, Standing, address:
 use veil_types::certificate::{Fingerprint, NODE_NAME};
 
 /// `ring` provides all cryptography.
+#[expect(deprecated, reason = "the provider with post-quantum key exchange needs a large C build")]
 pub static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));
 

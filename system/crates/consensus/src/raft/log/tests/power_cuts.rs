@@ -32,7 +32,7 @@ async fn write(files: SimulatedFiles, long: Duration) -> (SimulatedFiles, u64) {
     let mut journal = open(&files).await.unwrap();
     let flushed = Cell::new(0);
     let writing = async {
-        for index in 1.. {
+        for index in 1..u64::MAX {
             journal.push(&LogRecord::Entry { index, bytes: &[7; 100] }).unwrap();
             if index > KEPT {
                 journal.push(&LogRecord::Purged(log_id(index - KEPT))).unwrap();

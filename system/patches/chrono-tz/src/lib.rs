@@ -1,1 +1,0 @@
-//! Replaces the crate `chrono-tz`. `display-more` depends on it, and uses nothing of it.
