@@ -131,12 +131,19 @@ mod tests {
 
         let serving = async {
             let (head, mut stream) = request(&mut *listener).await;
-            assert!(head.starts_with("GET /_ping HTTP/1.1\r\n"), "{head}");
+            assert!(head.starts_with("GET /v") && head.contains("/_ping HTTP/1.1\r\n"), "{head}");
             answer(&mut stream, b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nOK").await;
             let (head, mut stream) = request(&mut *listener).await;
-            assert!(head.starts_with("POST /containers/n1/attach HTTP/1.1\r\n"), "{head}");
-            answer(&mut stream, b"HTTP/1.1 101 UPGRADED\r\nconnection: Upgrade\r\nupgrade: tcp\r\n\r\n")
-                .await;
+            assert!(
+                head.starts_with("POST /v") && head.contains("/containers/n1/attach HTTP/1.1\r\n"),
+                "{head}"
+            );
+            answer(
+                &mut stream,
+                b"HTTP/1.1 101 UPGRADED\r\nconnection: Upgrade\r\nupgrade: tcp\r\n\
+                content-type: application/vnd.docker.raw-stream\r\n\r\n",
+            )
+            .await;
             let mut beat = [0; 5];
             stream.read_exact(&mut beat).await.unwrap();
             answer(&mut stream, &beat).await;

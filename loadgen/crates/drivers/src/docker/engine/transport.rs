@@ -230,8 +230,12 @@ mod tests {
 
     #[tokio::test]
     async fn an_attached_process_may_be_silent() {
-        let docker =
-            engine("HTTP/1.1 101 UPGRADED\r\nconnection: Upgrade\r\nupgrade: tcp\r\n\r\n", 1, 2 * IDLE);
+        let docker = engine(
+            "HTTP/1.1 101 UPGRADED\r\nconnection: Upgrade\r\nupgrade: tcp\r\n\
+                content-type: application/vnd.docker.raw-stream\r\n\r\n",
+            1,
+            2 * IDLE,
+        );
         let mut attached = docker.attach_container("n1", None).await.unwrap();
         assert_eq!(attached.output.next().await.unwrap().unwrap().into_bytes(), "\n");
     }
