@@ -7,10 +7,9 @@ use std::{
 
 use crate::commands::scene::{Ended, Scene};
 
-/// An example as `cargo test` has built it, beside the folder of the tests.
+/// An example as `cargo test` has built it, beside the executables.
 fn example(scene: &Scene, name: &str, arguments: &[&str]) -> Command {
-    let tests = std::env::current_exe().unwrap();
-    let program = tests.parent().unwrap().with_file_name("examples").join(name);
+    let program = std::path::Path::new(env!("CARGO_BIN_EXE_veil")).with_file_name("examples").join(name);
     assert!(program.exists(), "`cargo build -p veil --examples` makes {}", program.display());
     let mut example = scene.program(program.to_str().unwrap());
     example.args(arguments);

@@ -352,11 +352,11 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         request: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let (term, own) = (request.vote.leader_id.term, request.last_log_id);
+        let term = request.vote.leader_id.term;
         match self.solicit(RaftMessage::Vote(request), LONGEST_ELECTION).await? {
             ClusterAnswer::Vote(answer) => {
-                if let Some((last, own)) = answer.last_log_id.zip(own).filter(|_| answer.vote_granted) {
-                    self.voter_logs.note(self.target, self.record.disk, term, last, own);
+                if let Some(last) = answer.last_log_id.filter(|_| answer.vote_granted) {
+                    self.voter_logs.note(self.target, self.record.disk, term, last);
                 }
                 if answer.vote.leader_id.term == term {
                     self.contacts.note_vote(term, self.target, answer.vote.leader_id.voted_for);

@@ -79,9 +79,9 @@ struct Answered {
     queued: usize,
     /// How long it took, if it contained entries.
     took: Option<Duration>,
-    /// When it was sent; `None` if the follower's vote has answered it.
-    sent: Option<Instant>,
-    /// The answer; `None` if it timed out, or was not sent.
+    /// When it was sent.
+    sent: Instant,
+    /// The answer; `None` if it timed out.
     answer: Option<Result<ClusterAnswer, CallError>>,
 }
 
@@ -137,8 +137,8 @@ where
                 else => return None,
             };
             // A quarter, so that the link stays busy while the follower writes.
-            if let Err(error) = self.send(request, byte_window / APPENDS).await {
-                return Some(Err(error));
+            if let Some(result) = self.send(request, byte_window / APPENDS).await {
+                return Some(result);
             }
         }
     }
@@ -158,28 +158,25 @@ where
         distance + self.link.contacts.evidence(|evidence| evidence.pace(self.link.target))
     }
 
-    /// Sends the part of a request that fits into `max_bytes`.
+    /// Sends the part of a request that fits into `max_bytes`. Returns its result if that is known at once.
     async fn send(
         &mut self,
         mut request: AppendEntriesRequest<TypeConfig>,
         max_bytes: usize,
-    ) -> Result<(), RpcError> {
+    ) -> Option<Appended> {
         let (before, brings) = (request.prev_log_id, !request.entries.is_empty());
         let first = before.map_or(0, |log_id| log_id.index + 1);
         if brings && first < self.link.first_kept.get() {
             let reason = format!("entry {first} is not kept any longer: the node gets a snapshot");
-            return Err(Unreachable::from_string(reason).into());
+            return Some(Err(Unreachable::from_string(reason).into()));
         }
-        let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let term = request.vote.leader_id.term;
         let MemberLink { voter_logs, target, record, .. } = &*self.link;
-        let had = |end| voter_logs.answer(*target, record.disk, term, (before, end));
-        // A vote answers for a part of a request only during the search: it proves nothing after the end that was found.
-        if let end @ Some(_) = end.filter(|_| brings).and_then(had) {
-            let answered =
-                Answered { before, end, term, bytes: 0, queued: 0, took: None, sent: None, answer: None };
-            self.asked.push_back(ready(answered).boxed());
-            return Ok(());
+        if brings
+            && let Some(known) = voter_logs.answer(*target, record.disk, term, before)
+            && self.asked.is_empty()
+        {
+            return Some(Ok(known));
         }
         self.remainder = split_off(&mut request, max_bytes);
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
@@ -194,7 +191,10 @@ where
             // If the connection of the earlier requests has closed, Raft has to start again.
             false => self.connection.clone().filter(|used| !used.is_closed()).ok_or_else(|| self.link.lost()),
         };
-        let connection = self.connection.insert(connection.map_err(failed)?).clone();
+        let connection = match connection {
+            Ok(connection) => self.connection.insert(connection).clone(),
+            Err(error) => return Some(Err(failed(error))),
+        };
         // Heartbeats have their own stream. A request behind others only reports the commit index.
         let is_heartbeat = !brings && self.asked.is_empty();
         let probing = is_heartbeat.then(|| self.link.keep_probing(connection.clone(), request.vote));
@@ -212,27 +212,17 @@ where
                 Some(never) = OptionFuture::from(probing) => match never {},
                 never = keep_alive(&connection), if allowance > SILENCE_LIMIT => match never {},
             };
-            Answered {
-                before,
-                end,
-                term,
-                bytes,
-                queued,
-                took: brings.then(|| sent.elapsed()),
-                sent: Some(sent),
-                answer,
-            }
+            Answered { before, end, term, bytes, queued, took: brings.then(|| sent.elapsed()), sent, answer }
         };
         self.in_flight += bytes;
         self.asked.push_back(asked.boxed());
-        Ok(())
+        None
     }
 
     fn settle(
         &mut self,
         Answered { before, end, term, bytes, queued, took, sent, answer }: Answered,
     ) -> Appended {
-        let Some(sent) = sent else { return Ok(Ok(end)) };
         let latency = self.latency();
         match (&answer, took) {
             (Some(Ok(ClusterAnswer::Append(_))), Some(took)) => {
