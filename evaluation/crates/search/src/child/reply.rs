@@ -10,7 +10,7 @@ use loadgen_console as console;
 use loadgen_record::read::escape;
 use loadgen_run::RunOptions;
 use loadgen_scenario::Scenario;
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{Signal, getpid, getppid, kill_process};
 use serde::{Deserialize, Serialize};
 
 /// The reply of a child that has no result.
@@ -41,7 +41,14 @@ pub fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<R
 
 /// Makes a run, which stops if the parent dies. Returns the run directory.
 pub fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
-    set_parent_process_death_signal(Some(Signal::TERM))?;
+    // The kernel's death signal may come once for each thread of the parent, and a second signal skips the clean-up.
+    let parent = getppid();
+    std::thread::spawn(move || {
+        while getppid() == parent {
+            std::thread::sleep(std::time::Duration::from_millis(100));
+        }
+        kill_process(getpid(), Signal::TERM)
+    });
     match execute(options, reseed) {
         Ok(recorded) if !recorded.stopped => Ok(recorded.folder),
         Ok(_) | Err(Failure::Interrupted) => anyhow::bail!("the run was stopped by a signal"),
