@@ -9,7 +9,12 @@ use std::{
 use anyhow::{Context as _, ensure};
 use evaluation_consistency::Writer;
 use loadgen_record::{
-    EventKind, HistoryReader, clients::Clients, evidence::Evidence, file, read::standard::Events, read_events,
+    EventKind, HistoryReader,
+    clients::Clients,
+    evidence::Evidence,
+    file,
+    read::{RunDirectory, standard::Events},
+    read_events,
 };
 
 use serde_json::{Value, json};
@@ -18,7 +23,7 @@ use serde_json::{Value, json};
 pub(crate) struct ExportArgs {
     /// The run directory.
     run: PathBuf,
-    /// The format. The default is json if the output ends in .json or .jsonl, and otherwise edn.
+    /// The format. The default follows the ending of the output: .json, .jsonl or .csv, and otherwise edn.
     #[arg(long)]
     format: Option<Format>,
     /// The file to create, instead of the standard output.
@@ -35,15 +40,20 @@ enum Format {
     Json,
     /// The EDN of Porcupine's tests, for key-value.
     Porcupine,
+    /// A row for each request of the load, with its times, type, outcome and latency.
+    Csv,
 }
 
 pub(crate) fn main(ExportArgs { run, format, output }: &ExportArgs) -> anyhow::Result<()> {
     let [history, final_reads] = [file::HISTORY, file::FINAL_READS].map(|name| run.join(name));
     ensure!(history.exists(), "{} is not a run directory: {} is missing", run.display(), file::HISTORY);
     ensure!(!loadgen_record::is_running(run), "{} is still being written", run.display());
-    let is_json =
-        output.as_ref().and_then(|path| path.extension()).is_some_and(|end| end == "json" || end == "jsonl");
-    let format = format.unwrap_or(if is_json { Format::Json } else { Format::Edn });
+    let format = format.unwrap_or(match output.as_ref().and_then(|path| path.extension()?.to_str()) {
+        Some("json" | "jsonl") => Format::Json,
+        Some("csv") => Format::Csv,
+        _ => Format::Edn,
+    });
+    let requests = matches!(format, Format::Csv).then(|| RunDirectory::open_lean(run)).transpose()?;
     let mut out: BufWriter<Box<dyn Write>> = BufWriter::new(match output {
         Some(path) => Box::new(
             File::create_new(path).with_context(|| format!("{}: cannot be created", path.display()))?,
@@ -56,6 +66,9 @@ pub(crate) fn main(ExportArgs { run, format, output }: &ExportArgs) -> anyhow::R
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(true),
         written => written.map(|()| false).context("cannot write the history"),
     };
+    if let Some(run) = requests {
+        return is_over(evaluation_report::csv::requests(&run, out)).map(drop);
+    }
     // Porcupine's loader knows no nemesis.
     let faults = if matches!(format, Format::Porcupine) { Vec::new() } else { nemesis(run)? };
     let mut faults = faults.into_iter().peekable();
@@ -80,7 +93,7 @@ pub(crate) fn main(ExportArgs { run, format, output }: &ExportArgs) -> anyhow::R
             }
             let written = match format {
                 Format::Edn => writer.write_edn(&mut out, &event),
-                Format::Json => writer.write_json(&mut out, &event),
+                Format::Json | Format::Csv => writer.write_json(&mut out, &event),
                 Format::Porcupine => writer.write_porcupine(&mut out, &event),
             };
             if is_over(written)? {

@@ -189,11 +189,11 @@ enum Command {
     /// counter-example for each anomaly.
     #[command(after_help = check::EXIT_CODES)]
     Check(check::CheckArgs),
-    /// Write the history of a run for Knossos, Elle, Porcupine or `evaluation check`.
+    /// Write the history of a run for Knossos, Elle, Porcupine or `evaluation check`, or its requests as CSV.
     Export(export::ExportArgs),
     /// Plot several runs on one time axis.
     ///
-    /// Creates a page, overlay.html, with goodput, latency and faults of all runs on one time axis that
+    /// Creates a page, overlay.html, with throughput, latency and faults of all runs on one time axis that
     /// begins with the first stage, latency by percentile, and a table with the ratio of each run to the
     /// first one. Next to it are the figures as PNG and SVG, overlay.md, and overlay.csv. Runs of
     /// different scenarios (seed, load, faults) can be compared too; the page then lists the differences.

@@ -180,7 +180,7 @@ fn the_base_gets_the_rows_of_the_head_but_not_its_build() {
     }
     let result = project.json("regress --base main --head . perf/load.toml --at-most 1");
     assert_eq!(project.builds(), ["built"]);
-    assert_eq!(metric(&result, "answered")["base"], 100.0);
+    assert_eq!(metric(&result, "success_rate")["base"], 100.0);
     let notes = result["notes"].to_string();
     assert!(notes.contains("both sides read client.data.rows") && !notes.contains("unsent"), "{notes}");
 }

@@ -53,7 +53,7 @@ fn equal_versions_are_equal_in_simulated_runs_and_each_pair_has_another_seed() {
     let printed = String::from_utf8(finished.stderr).unwrap();
     assert!(!printed.contains("is done"), "it was to be quiet: {printed}");
     let metrics = json["scenarios"][0]["metrics"].as_array().unwrap();
-    for name in ["goodput", "answered", "p99", "entries", "messages", "syncs", "bytes"] {
+    for name in ["throughput", "success_rate", "p99", "entries", "messages", "syncs", "bytes"] {
         let metric = metrics.iter().find(|metric| metric["name"] == name);
         let metric = metric.unwrap_or_else(|| panic!("{name} is missing: {json:#}"));
         assert_eq!((&metric["base"], &metric["worse"]), (&metric["head"], &0.0.into()), "{metric:#}");
@@ -92,14 +92,14 @@ fn two_pairs_are_run_and_are_too_few_to_decide() {
     let printed = String::from_utf8(finished.stderr).unwrap();
     assert_eq!(finished.status.code(), Some(3), "{printed}");
     assert!(
-        printed.contains("::warning file=tiny.toml,title=tiny::goodput may be worse by an unknown amount"),
+        printed.contains("::warning file=tiny.toml,title=tiny::throughput may be worse by an unknown amount"),
         "{printed}"
     );
     let json: serde_json::Value = serde_json::from_slice(&finished.stdout).unwrap();
     let tiny = &json["scenarios"][0];
     assert_eq!((&tiny["verdict"], &tiny["pairs"]), (&"inconclusive".into(), &2.into()));
     assert!(tiny["notes"].to_string().contains("run more pairs with --at-most"), "{tiny}");
-    assert!(std::fs::read_to_string(root.path().join("junit.xml")).unwrap().contains("name=\"goodput\""));
+    assert!(std::fs::read_to_string(root.path().join("junit.xml")).unwrap().contains("name=\"throughput\""));
 
     let results = only(&root.path().join("reports"));
     for file in ["regression.md", "regression.json", "tiny/worst-pair/overlay.html"] {

@@ -71,7 +71,7 @@ fn all_nodes_killed_at_once_lose_nothing_that_was_acknowledged() {
     }
     let fault = &summary["faults"][0];
     assert_eq!(fault["kind"], "kill");
-    assert!(fault["unavailable"]["at_least_ms"].as_f64().unwrap() >= 400.0, "{fault:#}");
+    assert!(fault["downtime"]["at_least_ms"].as_f64().unwrap() >= 400.0, "{fault:#}");
     // Whoever leads in the end tells where writes spent their time.
     let stages = summary["stages"].as_array().unwrap();
     let fsync: u64 =
@@ -128,7 +128,7 @@ when = "healthy"
 do = "kill"
 heal = "300ms"
 "#;
-    let limits = r#""fault[*].elect.max <= 1m", "fault[*].unavailable.p50 <= 1m""#;
+    let limits = r#""fault[*].elect.max <= 1m", "fault[*].downtime.p50 <= 1m""#;
     let scenario = scenario(faults, limits).replace("for = \"9s\"", "for = \"15s\"");
     let output = run_with(folder.path(), &scenario, &["--driver=simulated"]);
     let summary = summary(&output);
@@ -144,11 +144,7 @@ heal = "300ms"
         assert!(stood > 0.25, "it is healed 300 ms after it was injected, not after it was due: {fault:#}");
     }
     let kind = &summary["fault_kinds"][0];
-    assert_eq!(
-        (&kind["kind"], &kind["unavailable_at_least_ms"]["n"]),
-        (&"kill".into(), &3.into()),
-        "{kind:#}"
-    );
+    assert_eq!((&kind["kind"], &kind["downtime_at_least_ms"]["n"]), (&"kill".into(), &3.into()), "{kind:#}");
     let limits = summary["limits"].as_array().unwrap();
     let written: Vec<_> = limits.iter().filter(|limit| limit["implied"].is_null()).collect();
     assert_eq!(written.iter().map(|limit| &limit["samples"]).collect::<Vec<_>>(), [3, 3], "{limits:#?}");
@@ -248,7 +244,7 @@ mod processes {
         let folder = tempfile::tempdir().unwrap();
         // Neither the fault, which is due in five minutes, nor its limit has a say in a run that ends before.
         let fault = "[[fault]]\nat = \"5m\"\ndo = \"kill\"\ntarget = \"leader\"\nheal = \"1s\"";
-        let scenario = scenario(fault, "\"fault[*].unavailable <= 1s\"");
+        let scenario = scenario(fault, "\"fault[*].downtime <= 1s\"");
         let scenario = scenario.replace("for = \"9s\"", "for = \"10m\"");
         let began = Instant::now();
         let child = start(folder.path(), &scenario);

@@ -86,6 +86,7 @@ impl NodeControl for ScriptedCluster {
             system.until(instant).await;
             system.state.lock().kills.push(instant);
             system.state.lock().down.insert(node);
+            system.killed.notify_waiters();
             if !failover.is_silent {
                 self.close(node).await;
             }

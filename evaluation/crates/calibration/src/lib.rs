@@ -17,7 +17,7 @@ use loadgen_scenario::Scenario;
 use tokio::sync::watch;
 
 use self::cluster::ScriptedCluster;
-pub use self::script::{Failover, Latency, Ledger, Outage, Script, Served};
+pub use self::script::{Effect, Failover, Latency, Ledger, Outage, Script, Served};
 
 /// Runs a scenario against a scripted system. Returns the run directory, which is in `out`, and what really happened.
 ///

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 use tokio::{
-    sync::watch,
-    time::{Instant, sleep_until, timeout},
+    sync::{Notify, watch},
+    time::{Instant, sleep_until, timeout, timeout_at},
 };
 use veil_types::{ImageId, Member, NodeId, RequestId};
 use veil_wire::{
@@ -24,7 +24,7 @@ use veil_wire::{
     server::{Caller, Service},
 };
 
-use crate::{Ledger, Outage, Script, Served};
+use crate::{Effect, Ledger, Outage, Script, Served};
 
 /// An error that clients do not retry.
 const REFUSAL: ServiceError = ServiceError::TooManyAttempts { wait_ms: 0 };
@@ -36,6 +36,8 @@ pub(crate) struct System {
     pub(crate) members: Vec<Member>,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) state: Mutex<State>,
+    /// Wakes the requests in progress.
+    pub(crate) killed: Notify,
     born: Instant,
 }
 
@@ -66,7 +68,14 @@ impl System {
             rng: ChaCha8Rng::seed_from_u64(!seed),
         };
         let leadership = watch::Sender::new(Leadership { term: 1, leader: members.first().cloned() });
-        Self { script, members, leadership, state: Mutex::new(state), born: Instant::now() }
+        Self {
+            script,
+            members,
+            leadership,
+            state: Mutex::new(state),
+            killed: Notify::new(),
+            born: Instant::now(),
+        }
     }
 
     pub(crate) fn now(&self) -> i64 {
@@ -104,13 +113,15 @@ impl System {
 
     /// When a request is ready, and whether it is refused. A repeated one keeps both.
     fn admit(&self, id: RequestId, kind: OperationKind) -> (i64, bool) {
-        let (Script { capacity, latency, cold, errors, .. }, now) = (&self.script, self.now());
+        let (Script { capacity, latency, batch, cold, errors, .. }, now) = (&self.script, self.now());
+        let stalled = self.outage(kind).filter(|(outage, _)| outage.effect == Effect::Stalls);
         let State { began, free, requests, rng, .. } = &mut *self.state.lock();
         let (_, ready, is_refused) = *requests.entry(id).or_insert_with(|| {
-            let begins = free.max(now as f64);
+            let begins = free.max(stalled.map_or(now, |(_, end)| end) as f64);
             *free = begins + capacity.map_or(0.0, |per_s| 1e3 / per_s);
             let slower = if began.is_none_or(|began| now - began < cold.0) { cold.1 } else { 0 };
             let ready = begins.ceil() as i64 + latency.draw(rng) + slower;
+            let ready = batch.map_or(ready, |period| (ready / period + 1) * period);
             (
                 Served { kind, received: now, succeeded: None },
                 ready,
@@ -155,12 +166,17 @@ impl Node {
 
     async fn serve(&self, id: RequestId, kind: OperationKind) -> Result<(), ServiceError> {
         let (ready, is_refused) = self.system.admit(id, kind);
-        self.system.until(ready).await;
+        let is_aborted = || self.system.outage(kind).is_some_and(|(one, _)| one.effect == Effect::Aborts);
+        while ready > self.system.now() && !is_aborted() {
+            let deadline = self.system.born + Duration::from_millis(ready.unsigned_abs());
+            let _ = timeout_at(deadline, self.system.killed.notified()).await;
+        }
         while let Some((outage, end)) = self.system.outage(kind) {
-            if outage.refuses {
-                return Err(REFUSAL);
+            match outage.effect {
+                Effect::Holds | Effect::Stalls => self.system.until(end).await,
+                Effect::Refuses(share) if !self.system.state.lock().rng.random_bool(share) => break,
+                Effect::Refuses(_) | Effect::Aborts => return Err(REFUSAL),
             }
-            self.system.until(end).await;
         }
         self.unless_down().await;
         if is_refused {

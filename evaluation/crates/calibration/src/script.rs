@@ -12,6 +12,8 @@ pub struct Script {
     pub capacity: Option<f64>,
     /// How long a request takes after that.
     pub latency: Latency,
+    /// Answers wait for the next multiple of this time.
+    pub batch: Option<i64>,
     /// Requests that arrive before the first time take longer by the second.
     pub cold: (i64, i64),
     /// The share of the grants that it refuses.
@@ -45,15 +47,28 @@ impl Latency {
     }
 }
 
-/// A time in which nothing succeeds.
+/// A time in which requests do not succeed.
 #[derive(Debug, Clone)]
 pub struct Outage {
     /// From when to when.
     pub during: Range<i64>,
     /// The only kind of request that has it.
     pub only: Option<OperationKind>,
-    /// Whether requests fail. Otherwise they are answered at its end.
-    pub refuses: bool,
+    /// What becomes of them.
+    pub effect: Effect,
+}
+
+/// What an outage does to requests.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Effect {
+    /// Those that become ready are answered at its end.
+    Holds,
+    /// No request begins either, so a queue builds up.
+    Stalls,
+    /// This share of those that become ready fails.
+    Refuses(f64),
+    /// All fail at once, also those in progress at the kill.
+    Aborts,
 }
 
 /// The effects of a kill. Times count from its instant.

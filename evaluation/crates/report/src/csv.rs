@@ -1,143 +1,107 @@
 //! The tables that are derived from a run. Cells are empty if there was no value, or it was not observed.
 
+use std::io;
+
 use evaluation_analysis::{
     anomalies::Episode,
     check::{CheckReport, CheckResult},
-    failover::{Failover, Recover, Unavailable},
+    failover::{Failover, Unavailable},
     series::Bucket,
     waits::Wait,
 };
-use loadgen_record::read::{ErrorCount, RunDirectory, escape::cell};
-use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, client::OperationNames};
+use loadgen_record::{
+    read::{ErrorCount, RunDirectory, escape::cell},
+    statistics::milliseconds,
+};
+use loadgen_scenario::{HistoryCheck, client::OperationNames};
 
-/// The columns of an outage, after its name.
-const OUTAGE: [&str; 12] = [
-    "at_least_ms",
-    "at_most_ms",
-    "not_ended",
-    "last_answer_s",
-    "from_s",
-    "to_s",
-    "next_answer_s",
-    "noise_at_least_ms",
-    "noise_at_most_ms",
-    "noise_worst_at_least_ms",
-    "noise_worst_at_most_ms",
-    "distinguishable",
-];
+/// One row for each fault.
+pub fn failover(failovers: &[Failover], names: OperationNames) -> String {
+    let columns: [Column<'_, Failover>; _] = [
+        ("fault", &|fault| fault.index.to_string()),
+        ("kind", &|fault| fault.kind.clone()),
+        ("target", &|fault| fault.target.clone()),
+        ("nodes", &|fault| fault.stored_names().replace(", ", " ")),
+        ("asked_at_s", &|fault| number(Some(fault.asked_s))),
+        ("injected_at_s", &|fault| number(Some(fault.injected_s))),
+        ("healed_at_s", &|fault| number(fault.healed_s)),
+        ("lost_work", &|fault| fault.lost_work.to_string()),
+        ("recover_at_least_ms", &|fault| number(fault.recover_ms().map(|ms| ms.0))),
+        ("recover_at_most_ms", &|fault| number(fault.recover_ms().map(|ms| ms.1))),
+        ("downtime_at_least_ms", &|fault| number(Some(fault.unavailable.at_least_ms()))),
+        ("downtime_at_most_ms", &|fault| number(fault.unavailable.at_most_ms())),
+        ("downtime_operation", &|fault| fault.unavailable.operation.map_or("", |kind| names.of(kind)).into()),
+        ("noise_ms", &|fault| number(fault.unavailable.noise_ms())),
+        ("distinguishable", &|fault| distinguishable(&fault.unavailable)),
+        ("elect_at_least_ms", &|fault| number(fault.elect_ms().map(|ms| ms.0))),
+        ("elect_at_most_ms", &|fault| number(fault.elect_ms().map(|ms| ms.1))),
+        ("later_outage_at_least_ms", &|fault| number(fault.later_outage().map(Unavailable::at_least_ms))),
+    ];
+    table(columns.map(|(name, _)| name), failovers.iter().map(|fault| columns.map(|(_, cell)| cell(fault))))
+}
 
-/// One row a fault.
-pub fn failover(run: &RunDirectory, failovers: &[Failover]) -> String {
-    let names = run.scenario.operation_names();
-    let mut header: Vec<String> = [
+/// The name of a column, and its cell in a row.
+type Column<'a, T> = (&'static str, &'a dyn Fn(&T) -> String);
+
+/// One row for each fault and kind of request.
+pub fn failover_by_operation(failovers: &[Failover], names: OperationNames) -> String {
+    let head = [
         "fault",
-        "kind",
-        "target",
-        "nodes",
         "asked_at_s",
-        "injected_at_s",
-        "healed_at_s",
-        "settled_at_s",
-        "elect_ms",
-        "recover_ms",
+        "operation",
         "lost_work",
-        "recover_undecided",
-        "longest_gap_ms",
-        "longest_gap_open_ended",
-        "mean_gap_ms",
-        "caught_up_ms",
-    ]
-    .map(str::to_owned)
-    .into();
-    for name in ["unavailable", "healing"] {
-        header.extend(OUTAGE.map(|column| format!("{name}_{column}")));
-    }
-    // The steps of an album are recorded as other operations.
-    let recorded = || OperationKind::ALL.into_iter().filter(|kind| *kind != OperationKind::Album);
-    header.extend(columns_of(recorded().map(OperationKind::name)));
-    header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
-    let standard = || OperationKind::KNOWN.into_iter().skip(OperationKind::ALL.len());
-    header.extend(columns_of(standard().map(OperationKind::name)));
-    // A named request has the columns with its name, which may be that of a built-in operation.
-    let names = names.only_own();
-    let fixed = |kind: OperationKind| names.exactly(kind.name());
-    let is_new =
-        |(_, name): &(OperationId, &str)| OperationKind::KNOWN.iter().all(|kind| kind.name() != *name);
-    header.extend(columns_of(names.own().filter(is_new).map(|(_, name)| name)));
-    header.extend(
-        ["elect_at_least_ms", "elect_at_most_ms", "recover_at_most_ms", "detected_at_s"].map(str::to_owned),
-    );
-    let mut rows = vec![header];
-    for fault in failovers {
-        let (elect_at_least_ms, elect_at_most_ms) = fault.elect_ms().unzip();
-        let mut row = vec![
-            fault.index.to_string(),
-            fault.kind.clone(),
-            fault.target.clone(),
-            fault.stored_names().replace(", ", " "),
-            number(Some(fault.asked_s)),
-            number(Some(fault.injected_s)),
-            number(fault.healed_s),
-            number(fault.settled_s),
-            number(elect_at_most_ms),
-            number(fault.recover.ms()),
-            fault.lost_work.to_string(),
-            matches!(fault.recover, Recover::Undecided { .. }).to_string(),
-            number(Some(fault.longest_gap.ms())),
-            fault.longest_gap.open_ended.to_string(),
-            number(fault.mean_gap_ms),
-            number(fault.caught_up_ms),
+        "downtime_at_least_ms",
+        "downtime_at_most_ms",
+        "noise_ms",
+        "distinguishable",
+    ];
+    let rows = failovers.iter().flat_map(|fault| {
+        fault.unavailable_by_operation.iter().map(move |(kind, downtime)| {
+            [
+                fault.index.to_string(),
+                number(Some(fault.asked_s)),
+                names.of(*kind).to_owned(),
+                fault.lost_by_operation.get(kind).unwrap_or(&0).to_string(),
+                number(Some(downtime.at_least_ms())),
+                number(downtime.at_most_ms()),
+                number(downtime.noise_ms()),
+                distinguishable(downtime),
+            ]
+        })
+    });
+    table(head, rows)
+}
+
+fn distinguishable(outage: &Unavailable) -> String {
+    outage.is_distinguishable().map_or_else(String::new, |is_above_noise| is_above_noise.to_string())
+}
+
+/// Writes one row for each request of the load, in the order in which they were due. A long run has too many for memory.
+///
+/// # Errors
+/// If `out` cannot be written.
+pub fn requests(run: &RunDirectory, out: impl io::Write) -> io::Result<()> {
+    let (mut writer, names) = (csv::Writer::from_writer(out), run.scenario.operation_names());
+    writer.write_record(["due_s", "done_s", "operation", "outcome", "latency_ms", "warmup"])?;
+    for one in run.rows() {
+        let row = [
+            time(one.due_s()),
+            one.done_s().map_or_else(String::new, time),
+            cell(names.of(one.kind)),
+            one.outcome.name().to_owned(),
+            number(one.latency_ns().map(milliseconds)),
+            (!run.scenario.load.is_measured(one.due_ns)).to_string(),
         ];
-        row.extend(outage(Some(&fault.unavailable)));
-        row.extend(outage(fault.healing.as_ref()));
-        row.extend(cells_of(recorded().map(fixed), fault));
-        let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
-        row.extend(kinds.map(|kind| kind.map_or("", |kind| names.of(kind)).to_owned()));
-        row.extend(cells_of(standard().map(fixed), fault));
-        row.extend(cells_of(names.own().filter(is_new).map(|(kind, _)| Some(kind)), fault));
-        row.extend(
-            [elect_at_least_ms, elect_at_most_ms, fault.recover_ms().map(|(_, most)| most), fault.detected_s]
-                .map(number),
-        );
-        rows.push(row);
+        // Otherwise a closed pipe would lose its kind.
+        writer.write_record(row).map_err(|error| match error.into_kind() {
+            csv::ErrorKind::Io(error) => error,
+            other => io::Error::other(format!("{other:?}")),
+        })?;
     }
-    text(rows)
+    writer.flush()
 }
 
-/// The columns with the bounds of *unavailable* for these operations: first all lower ones.
-fn columns_of(names: impl Iterator<Item = &'static str> + Clone) -> impl Iterator<Item = String> {
-    let of_each = move |side| names.clone().map(move |name| format!("unavailable_{name}_{side}_ms"));
-    ["at_least", "at_most"].into_iter().flat_map(of_each)
-}
-
-/// Their cells.
-fn cells_of(kinds: impl Iterator<Item = Option<OperationId>> + Clone, fault: &Failover) -> Vec<String> {
-    let outages = kinds.map(|kind| fault.unavailable_by_operation.get(&kind?));
-    let at_least = outages.clone().map(|outage| outage.map(Unavailable::at_least_ms));
-    at_least.chain(outages.map(|outage| outage?.at_most_ms())).map(number).collect()
-}
-
-/// The cells of an outage; empty if there was no time for one.
-fn outage(outage: Option<&Unavailable>) -> [String; OUTAGE.len()] {
-    let Some(u) = outage else { return OUTAGE.map(|_| String::new()) };
-    let noise = u.noise.as_ref();
-    [
-        number(Some(u.at_least_ms())),
-        number(u.at_most_ms()),
-        u.stretch.open_ended.to_string(),
-        time(u.stretch.last_answer_s),
-        time(u.stretch.from_s),
-        time(u.stretch.to_s),
-        time(u.stretch.next_answer_s),
-        number(noise.map(|noise| noise.latest.at_least_ms())),
-        number(noise.and_then(|noise| noise.latest.at_most_ms())),
-        number(noise.map(|noise| noise.worst.at_least_ms())),
-        number(noise.and_then(|noise| noise.worst.at_most_ms())),
-        u.is_distinguishable().map_or_else(String::new, |told| told.to_string()),
-    ]
-}
-
-/// Outages are written to the microsecond.
+/// Times are written to the microsecond.
 fn time(at_s: f64) -> String {
     format!("{at_s:.6}")
 }

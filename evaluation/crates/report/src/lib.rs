@@ -59,6 +59,8 @@ pub mod file {
     pub const TABLE: &str = "summary.csv";
     /// The four figures of every fault.
     pub const FAILOVER: &str = "failover.csv";
+    /// The same for each kind of request.
+    pub const FAILOVER_BY_OPERATION: &str = "failover-by-operation.csv";
     /// Tenths of a second.
     pub const TIMESERIES: &str = "timeseries.csv";
     /// The long waits with their causes.
@@ -78,6 +80,7 @@ const FILES: &[(&str, &str)] = &[
     (file::SUMMARY, "verdict, counts, latencies, faults, checks and limits, for scripts"),
     (file::ORIGINAL_SUMMARY, "the summary that another version of the program wrote"),
     (file::FAILOVER, "the failover figures, one row per fault"),
+    (file::FAILOVER_BY_OPERATION, "lost requests and downtime, one row per fault and kind of request"),
     (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per 100 ms"),
     (file::TABLE, "throughput, errors, latency and downtime, one figure per row"),
     (file::WAITS, "latency spikes, with their causes and the evidence"),
@@ -173,7 +176,9 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     let figures = figure::all(run, assessment)?;
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
-    folder.put(file::FAILOVER, csv::failover(run, &assessment.failovers).as_bytes())?;
+    let (faults, names) = (&assessment.failovers, assessment.names);
+    folder.put(file::FAILOVER, csv::failover(faults, names).as_bytes())?;
+    folder.put(file::FAILOVER_BY_OPERATION, csv::failover_by_operation(faults, names).as_bytes())?;
     folder.put(file::TABLE, narrow::csv(&narrow::of_run(run, assessment)).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;

@@ -49,7 +49,7 @@ fn faults_outages_and_counts_are_the_same() {
         stalls: vec![(14.0, 14.4)],
         refusals: vec![(8.0, 9.5), (34.0, 41.0)],
         faults: vec![(8.0, 9.5), (14.0, 15.0)],
-        limits: vec!["fault[*].unavailable < 1s", "failed == 0", "max < 2s", "p50 < 7ms @ steady"],
+        limits: vec!["fault[*].downtime < 1s", "failed == 0", "max < 2s", "p50 < 7ms @ steady"],
     });
     let [(run, exact), (long_run, long)] = both(folder.path());
     assert!(long_run.history.operations.is_empty() && long_run.rows().is_on_disk());

@@ -79,7 +79,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         }
         let has_leader = run.scenario.cluster.names_leader();
         let mut columns =
-            vec!["fault", "at", "election", "downtime", "later outage", "recovery", "unanswered"];
+            vec!["fault", "at", "election", "downtime", "later outage", "recovery", "lost requests"];
         if !has_leader {
             columns.remove(2);
         }

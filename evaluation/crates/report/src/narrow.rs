@@ -76,9 +76,9 @@ pub fn rounded(value: f64) -> f64 {
     (value * 1e6).round() / 1e6
 }
 
-/// What the figure `goodput` is in a load with this curve.
+/// What the figure `throughput` is in a load with this curve.
 pub fn throughput_note(curve: &Curve) -> &'static str {
-    if curve.knee.is_some() { "mean throughput of all stages" } else { "throughput" }
+    if curve.knee.is_some() { "mean of all stages" } else { "" }
 }
 
 /// What the value of a knee leaves open.
@@ -104,12 +104,15 @@ pub(crate) fn of_run(run: &RunDirectory, assessment: &Assessment) -> Vec<Row> {
     );
     rows.extend(period("", &load.all, &curve));
     for kind in &assessment.kinds {
-        for (name, values, note) in [
-            ("unavailable", &kind.unavailable, "downtime, lower bound"),
-            ("elect", &kind.elect, "upper bound"),
+        for (name, unit, values, note) in [
+            ("lost_work", "", &kind.lost_work, "requests"),
+            ("recover", "ms", &kind.recover, "lower bound"),
+            ("downtime", "ms", &kind.unavailable, "lower bound"),
+            ("elect", "ms", &kind.elect, "upper bound"),
         ] {
             rows.extend([("p50", 0.5), ("p99", 0.99), ("max", 1.0)].into_iter().filter_map(|(which, q)| {
-                let row = Row::new(format!("{}.{name}.{which}", kind.kind), "ms", values.quantile(q)?);
+                let row =
+                    Row::new(format!("{}.{name}.{which}", kind.kind), unit, values.supported_quantile(q)?);
                 Some(row.noting(format!("{note}; {}", counted(values.count() as u64, "fault"))))
             }));
         }
@@ -138,8 +141,8 @@ fn period(prefix: &str, Period { offered, throughput, due, .. }: &Period, curve:
     let Some(success_rate) = due.success_rate() else { return Vec::new() };
     let mut rows = vec![
         row("offered", "/s", *offered),
-        row("goodput", "/s", *throughput).noting(throughput_note(curve)),
-        row("answered", "%", 100.0 * success_rate).noting("success rate"),
+        row("throughput", "/s", *throughput).noting(throughput_note(curve)),
+        row("success_rate", "%", 100.0 * success_rate),
     ];
     let counts =
         [("requests", due.offered), ("failed", due.failed), ("unknown", due.unknown), ("shed", due.shed)];
@@ -162,11 +165,8 @@ fn fault(assessment: &Assessment, place: usize, fault: &Failover) -> Vec<Row> {
         let bounds = (one.at_least_ms(), one.at_most_ms().unwrap_or(f64::INFINITY));
         Row::between(name(figure), one.figure_ms(), bounds).noting(note)
     };
-    let mut rows = vec![outage(
-        "unavailable",
-        &format!("downtime after the {}", words::fault_name(fault)),
-        &fault.unavailable,
-    )];
+    let mut rows =
+        vec![outage("downtime", &format!("after the {}", words::fault_name(fault)), &fault.unavailable)];
     rows.extend(
         fault
             .elect_ms()

@@ -147,22 +147,18 @@ fn summary_json_has_the_keys_that_scripts_read() {
             "target",
             "injected_at_s",
             "elect_ms",
-            "unavailable",
-            "healing",
+            "downtime",
+            "later_outage",
             "distinguishable",
             "longest_gap_ms",
             "recover_ms",
             "lost_work",
         ],
     );
-    for outage in [&summary["faults"][0]["unavailable"], &summary["faults"][0]["healing"]] {
+    for outage in [&summary["faults"][0]["downtime"], &summary["faults"][0]["later_outage"]] {
         has(
             outage,
-            &["at_least_ms", "at_most_ms", "last_answer_s", "from_s", "to_s", "next_answer_s", "noise"],
-        );
-        has(
-            &outage["noise"],
-            &["at_least_ms", "at_most_ms", "worst_at_least_ms", "worst_at_most_ms", "times"],
+            &["at_least_ms", "at_most_ms", "last_answer_s", "from_s", "to_s", "next_answer_s", "noise_ms"],
         );
     }
     has(&summary["checks"][0], &["name", "result", "operations"]);
@@ -184,11 +180,10 @@ fn summary_json_has_the_keys_that_scripts_read() {
     assert_eq!(names, HistoryCheck::ALL.map(HistoryCheck::name));
     assert_eq!((&summary["driver"], &summary["nodes"]), (&"process".into(), &3.into()));
     assert_eq!((&summary["started"], &summary["duration_s"]), (&"2026-11-21T01:55:36Z".into(), &45.0.into()));
-    let achieved = summary["rate_per_s"]["achieved"].as_f64().unwrap();
-    let is_in_time =
-        |one: &loadgen_record::read::Operation| one.latency_ns().is_some() && one.done_s() < Some(45.0);
-    let arrived = SyntheticRun::leader_kill().run().rows().iter().filter(is_in_time).count() as f64;
-    assert!((achieved * 45.0 - arrived).abs() < 0.1, "{achieved}");
+    assert_eq!(summary["rate_per_s"]["throughput"], summary["measured"]["throughput_per_s"]);
+    assert_eq!(summary["latency_ms"]["mean"], summary["measured"]["latency_ms"]["mean"]);
+    let warm = summary["measured"]["requests"]["offered"].as_u64();
+    assert!(warm < operations["offered"].as_u64(), "only the counts include the warm-up");
     assert_eq!(summary["versions"]["run"], env!("CARGO_PKG_VERSION"));
 }
 
@@ -247,7 +242,7 @@ fn a_failure_says_what_failed_and_shows_counter_examples() {
     assert_eq!(assessment.judgement.verdict, Verdict::Fail);
     let page = read(&folder, file::HTML);
     for expected in [
-        "fault[*].unavailable &lt;= 1s",
+        "fault[*].downtime &lt;= 1s",
         "n3 does not hold image",
         "views of image",
         "at log index 1000",
@@ -319,7 +314,7 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     let [median, worst] = [0.5, 1.0].map(|q| words::spread(&kill.unavailable, q));
     let (page, markdown) = (read(&folder, file::HTML), read(&folder, file::MARKDOWN));
     assert!(
-        page.contains("100 faults, longest downtime ") && page.contains(&format!("<b>{median}</b>")),
+        page.contains("100 faults, at worst no request lost, recovered after ") && page.contains(&format!("<b>{median}</b>")),
         "{median}"
     );
     for summary in ["Each of the 100 faults", "All 301 events"] {
@@ -339,9 +334,9 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     assert_eq!((&kinds[0]["kind"], &kinds[0]["n"]), (&"kill".into(), &100.into()));
     for figure in [
         "elect_ms",
-        "unavailable_at_least_ms",
-        "unavailable_at_most_ms",
-        "noise_at_least_ms",
+        "downtime_at_least_ms",
+        "downtime_at_most_ms",
+        "noise_ms",
         "longest_gap_ms",
         "recover_ms",
     ] {
@@ -349,7 +344,7 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
             assert!(kinds[0][figure][key].is_number(), "{figure}.{key} in {kinds}");
         }
     }
-    let close = (kinds[0]["unavailable_at_least_ms"]["p50"].as_f64().unwrap()
+    let close = (kinds[0]["downtime_at_least_ms"]["p50"].as_f64().unwrap()
         - kill.unavailable.quantile(0.5).unwrap())
     .abs();
     assert!(close < 0.001, "{kinds}");
@@ -516,23 +511,53 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
     let mut run = SyntheticRun::leader_kill().run();
     run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add.into());
     let faults = evaluation_analysis::failover::analyse(&run);
-    let text = csv::failover(&run, &faults);
-    let (header, row) = text.trim_end().split_once('\n').unwrap();
-    let cells: std::collections::BTreeMap<_, _> = header.split(',').zip(row.split(',')).collect();
-    let ms = |side: &str| cells[&*format!("unavailable_add_{side}_ms")].parse::<f64>().unwrap();
+    let text = csv::failover_by_operation(&faults, run.scenario.operation_names());
+    let header = text.lines().next().unwrap().split(',');
+    let row = text.lines().find(|row| row.contains(",add,")).unwrap().split(',');
+    let cells = std::collections::BTreeMap::from_iter(header.zip(row));
+    let ms = |side: &str| cells[&*format!("downtime_{side}_ms")].parse::<f64>().unwrap();
     assert!(0.0 < ms("at_least") && ms("at_least") <= ms("at_most"), "{text}");
-    assert_eq!(cells["unavailable_txn_at_least_ms"], "");
+    assert_eq!(text.lines().count(), 4, "only the three kinds of the load: {text}");
 }
 
 #[test]
-fn unanswered_operations_are_not_called_lost() {
+fn each_request_can_be_had_as_a_row() {
+    let (run, mut text) = (broken_run(), Vec::new());
+    csv::requests(&run, &mut text).unwrap();
+    let (text, total) = (String::from_utf8(text).unwrap(), assess(&run).total);
+    assert!(text.starts_with("due_s,done_s,operation,outcome,latency_ms,warmup\n"));
+    assert_eq!(text.lines().count() as u64, total.offered + 1);
+    assert_eq!(text.matches(",ok,").count() as u64, total.ok);
+}
+
+#[test]
+fn lost_requests_are_not_called_lost_work() {
     let run = broken_run();
     let (folder, assessment) = written(&run);
     let terminal = brief(&run, &assessment);
     assert!(terminal.contains(" failed") && !terminal.contains("lost work"), "{terminal}");
     for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN)] {
-        assert!(text.contains("unanswered") && !text.contains("lost work"), "{text}");
+        assert!(text.contains("lost requests") && !text.contains("lost work"), "{text}");
     }
+}
+
+#[test]
+fn eleven_faults_have_no_p99_and_roles_are_not_pooled() {
+    let mut run = SyntheticRun::many_kills(11).run();
+    let kinds = |run: &RunDirectory| {
+        serde_json::from_str::<Value>(&summary_json(run, &assess(run))).unwrap()["fault_kinds"].take()
+    };
+    let all = kinds(&run);
+    let downtime = &all[0]["downtime_at_least_ms"];
+    assert!(all[0]["role"].is_null() && downtime["p90"].is_number() && downtime["p99"].is_null(), "{all}");
+
+    run.scenario.faults[0].target = loadgen_scenario::Target::Follower;
+    for event in run.events.iter_mut().filter(|event| event.fault == Some(0)) {
+        event.node = event.node % 3 + 1;
+    }
+    let all = kinds(&run);
+    assert_eq!([&all[0]["role"], &all[1]["role"]], ["follower", "leader"]);
+    assert_eq!([&all[0]["n"], &all[1]["n"]], [1, 10]);
 }
 
 #[test]
@@ -562,7 +587,7 @@ fn a_fault_that_did_nothing_is_said_to_be_like_none_in_every_format() {
         let mut lines = text.lines().map(|line| line.split(',').map(str::to_owned).collect::<Vec<_>>());
         (lines.next().unwrap(), lines.next().unwrap())
     };
-    let told = header.iter().position(|name| name == "unavailable_distinguishable").unwrap();
+    let told = header.iter().position(|name| name == "distinguishable").unwrap();
     assert_eq!(row[told], "false");
 }
 

@@ -48,17 +48,9 @@ pub(crate) struct FlowFigures {
 }
 
 impl FlowFigures {
-    /// With the warm-up.
-    pub(crate) fn all(run: &RunDirectory) -> Vec<Self> {
-        Self::of(run, |_| true)
-    }
-
     pub(crate) fn after_warmup(run: &RunDirectory) -> Vec<Self> {
-        Self::of(run, |flow| run.scenario.load.is_measured(flow.due_ns))
-    }
-
-    fn of(run: &RunDirectory, counts: impl Fn(&Operation) -> bool) -> Vec<Self> {
         let load = &run.scenario.load;
+        let counts = |flow: &Operation| load.is_measured(flow.due_ns);
         let all = load.flows.keys().filter(|kind| load.sends(**kind)).map(|kind| {
             let own = || run.flows.rows().iter().filter(|flow| flow.kind == *kind && counts(flow));
             let Tally { offered, ok, shed, latencies, .. } =

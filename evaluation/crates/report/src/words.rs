@@ -1,8 +1,8 @@
 //! Describes the figures in words; the same in every format.
 
 pub use evaluation_analysis::failover::words::{
-    beside_noise, bounds, caught_up, elect, fault_name, healed, insignificance, later, noise, only_for,
-    or_noise, other_kind, recover, unavailable, with_name,
+    beside_noise, bounds, caught_up, elect, fault_name, healed, impact, insignificance, later, noise,
+    only_for, or_noise, other_kind, recover, unavailable, with_name,
 };
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
@@ -111,7 +111,7 @@ pub fn story(assessment: &Assessment) -> String {
     outline(assessment) + &caveat.unwrap_or_default()
 }
 
-/// What happened in a run: `leader killed, 13 ms of downtime, no data lost`.
+/// What happened in a run: `leader killed, no request lost, recovered after 13 ms, 13 ms of downtime, no data lost`.
 pub(crate) fn outline(assessment: &Assessment) -> String {
     let total = &assessment.total;
     let faults = &assessment.failovers;
@@ -134,6 +134,11 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
         [fault] => format!("{} {}", fault.node_names(), participle(fault)),
         _ => format!("{} faults", faults.len()),
     }];
+    // Without requests, there is no impact to measure.
+    parts.extend(worst_impact(faults).filter(|_| commands.is_none()).map(|fault| match faults.len() {
+        1 => impact(fault),
+        _ => format!("at worst {}", impact(fault)),
+    }));
     let length = |outage: &Unavailable| match outage.at_most_ms() {
         Some(_) => unavailable(outage),
         None => format!("more than {}", time(outage.at_least_ms())),
@@ -186,6 +191,12 @@ pub(crate) fn commands(all: &[Property]) -> Option<String> {
 
 fn longest<'a>(outages: impl Iterator<Item = &'a Unavailable>) -> Option<&'a Unavailable> {
     outages.filter(|outage| !outage.nobody_waited()).max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()))
+}
+
+/// The fault that lost the most requests. Of equals, the one from which service recovered last.
+pub(crate) fn worst_impact<'a>(faults: impl IntoIterator<Item = &'a Failover>) -> Option<&'a Failover> {
+    let length = |fault: &Failover| fault.impact.map_or(0.0, |(_, to_s)| to_s - fault.asked_s);
+    faults.into_iter().max_by(|a, b| a.lost_work.cmp(&b.lost_work).then(length(a).total_cmp(&length(b))))
 }
 
 /// The longest downtime of any fault.
@@ -293,7 +304,7 @@ pub const OVER_FAULTS: [(&str, f64); 4] = [("median", 0.5), ("p90", 0.9), ("p99"
 
 /// A quantile over faults in words.
 pub fn spread(values: &Distribution, q: f64) -> String {
-    match values.quantile(q) {
+    match values.supported_quantile(q) {
         Some(value) if value.is_infinite() => "never ended".to_owned(),
         None => "–".to_owned(),
         Some(value) => time(value),
@@ -307,12 +318,12 @@ pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
     let several = kinds.iter().filter(|kind| kind.faults > 1);
     let rows = several.flat_map(|kind| {
         let figures = [
+            ("recovery, lower bound", &kind.recover),
             ("election, upper bound", &kind.elect),
             (DOWNTIME[0], &kind.unavailable),
-            (DOWNTIME[1], &kind.unavailable_at_most),
-            ("baseline noise", &kind.noise),
+            (DOWNTIME[1], &kind.downtime_at_most),
+            ("noise", &kind.noise),
             ("later outage, lower bound", &kind.healing),
-            ("recovery", &kind.recover),
         ];
         figures.into_iter().filter(|(_, values)| values.count() > 0).map(|(figure, values)| {
             let [median, p90, p99, worst] = OVER_FAULTS.map(|(_, q)| spread(values, q));

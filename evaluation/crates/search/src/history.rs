@@ -127,8 +127,12 @@ impl Table {
         Ok(Self { text, head, names })
     }
 
-    /// Adds the last columns to a table that was begun without them.
+    /// Gives the columns today's names, and adds the last ones to a table that was begun without them.
     fn migrate(&mut self) -> Result<(), csv::Error> {
+        if let Some((_, rows)) = self.text.split_once('\n') {
+            self.head = self.head.iter().map(|name| Metric::current_name(name)).collect();
+            self.text = evaluation_report::csv::text([&self.head]) + rows;
+        }
         for (name, cell) in [(VERDICT, ""), (DEFINITIONS, "1")] {
             if self.head.is_empty() || self.head.iter().any(|column| column == name) {
                 continue;
@@ -213,8 +217,8 @@ mod tests {
         // What is in the table is not read again.
         std::fs::remove_file(folder.path().join("one/history.bin")).unwrap();
         let two = add("two", "2026-11-22T01:55:36Z");
-        assert!(one.starts_with("time,run,commit,goodput,answered,p99,"), "{one}");
-        assert!(one.lines().next().unwrap().contains(",kill.unavailable.p50,"), "{one}");
+        assert!(one.starts_with("time,run,commit,throughput,success_rate,p99,"), "{one}");
+        assert!(one.lines().next().unwrap().contains(",kill.downtime.p50,"), "{one}");
         assert!(two.starts_with(&one) && two.lines().count() == 3, "{two}");
         assert!(two.lines().last().unwrap().starts_with("2026-11-22T01:55:36Z,two,fcd257a,"), "{two}");
     }
@@ -223,7 +227,7 @@ mod tests {
     fn a_fault_without_downtime_is_stored_as_the_shortest_outage() {
         let mut run = Run::with(0, &[]);
         run.set_kills([0.0]);
-        assert!(cells(&run).contains(&("kill.unavailable.p50".to_owned(), "0.100000".to_owned())));
+        assert!(cells(&run).contains(&("kill.downtime.p50".to_owned(), "0.100000".to_owned())));
     }
 
     #[test]

@@ -208,7 +208,7 @@ fn seals_go_on_without_the_coordinator_however_it_is_elected() {
         let summary = json(&evaluation(folder.path(), &text, "run", &["--driver", "simulated"]));
         assert_eq!(summary["verdict"], "pass", "{strategy}: {summary:#}");
         let killed = &summary["faults"][0];
-        assert_eq!(killed["unavailable"]["open_ended"], false, "{strategy}: {summary:#}");
+        assert_eq!(killed["downtime"]["open_ended"], false, "{strategy}: {summary:#}");
         if strategy != "raft" {
             let run = folder.path().join("reports").join(summary["run"].as_str().unwrap());
             let (_, successor) = latest_epoch(&run);

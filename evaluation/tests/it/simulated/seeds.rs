@@ -236,7 +236,7 @@ fn a_hanging_disk_does_not_hold_up_an_election_once_the_former_leader_is_back() 
         load = { clients = 32, timeout = '20s', stages = [{ for = '8s', rate = 40 }], mix = { grant = 1 } }
         fault = [{ at = '200ms', do = 'disk_hang', stall = '10s', target = 'n2', heal = '7s' },
                  { at = '2s', do = 'power_cut', target = 'n1', heal = '100ms' }]
-        pass = { implied = [], limits = ['fault[1].unavailable <= 3s'] }";
+        pass = { implied = [], limits = ['fault[1].downtime <= 3s'] }";
     let folder = tempfile::tempdir().unwrap();
     let summary = json(&evaluation(folder.path(), scenario, "run", &[]));
     assert_eq!(summary["verdict"], "pass", "{summary:#}");

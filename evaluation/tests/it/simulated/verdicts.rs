@@ -50,12 +50,12 @@ fn stale_reads_do_not_hide_that_nothing_can_be_written_and_the_errors_are_listed
     let folder = Folder::new();
     let (code, printed) = folder.evaluation(
         "run tiny.toml -q --duration 9s --mix discover_stale=3,grant=1 --set load.timeout=500ms \
-         --fault kill:majority@2s+3s --limit fault[*].unavailable<=1s",
+         --fault kill:majority@2s+3s --limit fault[*].downtime<=1s",
     );
     assert_eq!(code, 1, "{printed}");
-    assert!(printed.starts_with("fail: limit \"fault[*].unavailable<=1s\" is not met: 2."), "{printed}");
+    assert!(printed.starts_with("fail: limit \"fault[*].downtime<=1s\" is not met: 2."), "{printed}");
     let summary: Value = serde_json::from_str(&folder.of_run("summary.json")).unwrap();
-    assert_eq!(summary["faults"][0]["unavailable"]["operation"], "grant");
+    assert_eq!(summary["faults"][0]["downtime"]["operation"], "grant");
     assert_eq!(summary["waits"][0]["cause"], "fault");
     let errors = summary["errors"].as_array().unwrap();
     let (all, example) = (&summary["operations"], errors[0]["example"].as_str().unwrap());

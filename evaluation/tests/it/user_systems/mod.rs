@@ -277,7 +277,7 @@ fn faults_of_processes_and_links_reach_every_process_of_a_node() {
     let errors = fs::read_to_string(run.folder.join("errors.csv")).unwrap();
     assert!(errors.contains("disconnected"), "{errors}");
     assert!(
-        run.summary["faults"][1]["unavailable"]["at_least_ms"].as_f64().unwrap() > 500.0,
+        run.summary["faults"][1]["downtime"]["at_least_ms"].as_f64().unwrap() > 500.0,
         "{:#}",
         run.summary["faults"][1]
     );

@@ -26,7 +26,7 @@ pub const HISTORY: Format = Format { file: file::HISTORY, oldest: 1, written: 3 
 /// What the nodes held at the end.
 pub const READBACK: Format = Format { file: file::READBACK, oldest: 1, written: 3 };
 /// The summary. Only its version is read: an older one is replaced.
-pub const SUMMARY: Format = Format { file: "summary.json", oldest: 1, written: 2 };
+pub const SUMMARY: Format = Format { file: "summary.json", oldest: 1, written: 3 };
 /// The index of an experiment.
 pub const EXPERIMENT: Format = Format { file: "experiment.json", oldest: 1, written: 1 };
 /// The calibration of regression tests.

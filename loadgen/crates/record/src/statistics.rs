@@ -240,6 +240,11 @@ impl Distribution {
         nearest_rank(self.0.len(), q).map(|rank| self.0[rank])
     }
 
+    /// The same, unless they are so few that it would only be the highest: a p99 needs a hundred.
+    pub fn supported_quantile(&self, q: f64) -> Option<f64> {
+        self.quantile(q).filter(|_| q <= 0.5 || q >= 1.0 || self.0.len() as f64 * (1.0 - q) > 1.0 - 1e-9)
+    }
+
     /// All of them, ascending.
     pub fn sorted(&self) -> &[f64] {
         &self.0

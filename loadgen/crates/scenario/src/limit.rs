@@ -24,7 +24,7 @@ pub struct Limit {
 /// The metrics for limits.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Metric {
-    /// `fault[*].unavailable`, `fault[0].elect`: a failover figure of every fault, or of one.
+    /// `fault[*].downtime`, `fault[0].elect`: a failover figure of every fault, or of one.
     /// Each fault that has the figure must satisfy the limit.
     Fault {
         /// Zero-based; `None` is `*`.
@@ -32,7 +32,7 @@ pub enum Metric {
         /// The failover figure that is limited.
         figure: FailoverFigure,
     },
-    /// `fault[*].unavailable.p50`: a quantile of a failover figure, over all faults that have it.
+    /// `fault[*].downtime.p50`: a quantile of a failover figure, over all faults that have it.
     Faults {
         /// The failover figure that is limited.
         figure: FailoverFigure,

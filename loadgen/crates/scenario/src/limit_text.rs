@@ -38,7 +38,7 @@ const COMPARISONS: [(&str, Comparison); 5] = [
 
 const FIGURES: [(&str, FailoverFigure); 4] = [
     ("elect", FailoverFigure::Elect),
-    ("unavailable", FailoverFigure::Unavailable),
+    ("downtime", FailoverFigure::Unavailable),
     ("recover", FailoverFigure::Recover),
     ("lost_work", FailoverFigure::LostWork),
 ];
@@ -235,7 +235,9 @@ fn metric(
             None => (figure, None),
             Some((figure, quantile)) => (figure, Some(find(&QUANTILES, quantile).ok_or_else(unknown)?)),
         };
-        let figure = find(&FIGURES, &figure.replace('-', "_")).ok_or_else(unknown)?;
+        // Stored scenarios call the downtime `unavailable`.
+        let figure = figure.replace('-', "_").replace("unavailable", "downtime");
+        let figure = find(&FIGURES, &figure).ok_or_else(unknown)?;
         return match (fault_index(index, faults)?, quantile) {
             (index, None) => Ok((Metric::Fault { index, figure }, None)),
             (None, Some(quantile)) => Ok((Metric::Faults { figure, quantile }, None)),
@@ -362,7 +364,7 @@ mod tests {
             ("seal.p99 < 50ms", "a limit on view or grant, or a weight for seal in load.mix"),
             ("p99 < 500m @ steady", "\"p99 < 500ms\""),
             ("view.max <= 5M", "\"view.max <= 5ms\""),
-            ("fault[*].unavailable <= 100m", "\"fault[*].unavailable <= 100ms\""),
+            ("fault[*].downtime <= 100m", "\"fault[*].downtime <= 100ms\""),
             ("p50 == 2ms", "\"p50 <= 2ms\""),
         ] {
             let refused = checked(text).unwrap_err();
@@ -399,7 +401,7 @@ mod tests {
         assert_eq!(scopes("p99 < 5ms"), Ok((Window::Measured, false)));
         assert_eq!(scopes("p99 < 5ms @ steady"), Ok((Window::Steady, false)));
         assert_eq!(scopes("p99 < 5ms @ unstalled, steady"), Ok((Window::Steady, true)));
-        assert_eq!(scopes("fault[*].unavailable < 5ms @unstalled"), Ok((Window::Measured, true)));
+        assert_eq!(scopes("fault[*].downtime < 5ms @unstalled"), Ok((Window::Measured, true)));
         assert!(scopes("p99 < 5ms @").is_err());
     }
 }

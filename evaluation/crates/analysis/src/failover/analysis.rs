@@ -6,7 +6,8 @@ use super::{
     Again, DECIDING_S, Elect, Failover, Recover, Stretch,
     catch_up::Progress,
     disturbance::Disturbances,
-    instant, node_list,
+    impact::{End, Exposed},
+    instant, kind, node_list,
     occurrence::Occurrence,
     part::Part,
     quiet,
@@ -213,7 +214,12 @@ fn figures(
     let (relapse, healing) = (relapse.map(apart), healing.map(apart));
     let relapse = relapse.filter(|later| later.is_notable() || later.figure_ms() > unavailable.figure_ms());
     let rank = |later: &Unavailable| (later.is_notable(), later.figure_ms());
-    let healing = relapse.into_iter().chain(healing).reduce(|a, b| if rank(&a) > rank(&b) { a } else { b });
+    let net = |outage: Unavailable| {
+        baseline.map_or(outage, |before| outage.without_usual_latency(service, &before, fault.asked_s))
+    };
+    let unavailable = net(unavailable);
+    let healing =
+        relapse.into_iter().chain(healing).map(net).reduce(|a, b| if rank(&a) > rank(&b) { a } else { b });
 
     let healed_in_time_s = fault.healed_s.filter(|&healed| healed < limit_s);
     // Too few operations followed, or there was nothing to compare them with.
@@ -227,12 +233,27 @@ fn figures(
         |to_s: f64| baseline.map_or(start, |before| service.last_bad_second(&before, start, to_s));
     let undecided =
         |from_s: f64, seen_s: f64| Recover::Undecided { seen_ms: (seen_s - from_s).max(0.0) * 1e3 };
+    let exposed = Exposed::new(service, fault.asked_s, (until_s + service::SECOND_S).min(limit_s));
+    // Good seconds only say roughly when it was over. The last requests that suffered say it exactly.
+    let end = baseline.zip(recovered_s).and_then(|(before, good_s)| {
+        let last_step = Window { from_s: good_s - service::STEP_S, to_s: good_s, seen_s };
+        let outages = [unavailable].into_iter().chain((good_s > start).then(|| net(measure(last_step))));
+        let outages = outages.filter(|outage| outage.is_distinguishable() == Some(true));
+        let mut ends = Vec::from_iter(outages.map(|one| (one.stretch.to_s, one.stretch.next_answer_s)));
+        ends.extend(exposed.end_of_losses(&before));
+        if good_s > start {
+            let bad_s = bad_until_s(good_s + service::SECOND_S - service::STEP_S);
+            ends.extend(exposed.end_of_slowness(&before, bad_s));
+            // If no single request stands out, most of a second was slower.
+            ends.extend(ends.iter().all(|end| end.1 < bad_s).then_some((bad_s, good_s + service::SECOND_S)));
+        }
+        ends.into_iter().reduce(|a: End, b| (a.0.max(b.0), a.1.max(b.1)))
+    });
+    let (least_s, most_s) = end.unwrap_or((start, start));
     let recover = match recovered_s {
         // If there were no operations for a while, it is unknown when service became good.
-        Some(at_s) if at_s - start > DECIDING_S && at_s - bad_until_s(at_s) > DECIDING_S => {
-            undecided(start, bad_until_s(at_s))
-        }
-        Some(at_s) => Recover::After { ms: (at_s - start).max(0.0) * 1e3 },
+        Some(_) if most_s - least_s > DECIDING_S => undecided(start, least_s),
+        Some(_) => Recover::After { ms: (least_s - start).max(0.0) * 1e3 },
         None if is_open(healed_in_time_s.unwrap_or(start).max(start)) => {
             undecided(start, bad_until_s(limit_s))
         }
@@ -246,12 +267,22 @@ fn figures(
         (None, _) => undecided(start, start),
     };
     let charged_s = until_s.min(seen_s).max(fault.asked_s);
-    let lost_until_s = (until_s + service::SECOND_S).min(limit_s);
+    let lost_by_operation = exposed.lost_by_operation();
+    let from_s = exposed.lost().next().map_or(fault.asked_s, |first| first.due_s().min(fault.asked_s));
+    let impact = match recover {
+        Recover::After { .. } => end.map(|_| least_s.max(start)),
+        Recover::Never => Some(limit_s),
+        Recover::Undecided { seen_ms } => {
+            (seen_ms > 0.0 || !lost_by_operation.is_empty()).then_some(start + seen_ms / 1e3)
+        }
+    };
     let planned = run.scenario.faults.get(fault.index);
+    let kind = planned.map_or_else(|| fault.name.clone(), |f| f.kind.name().to_owned());
     Failover {
         index: fault.index,
         labels: run.evidence.labels.clone(),
-        kind: planned.map_or_else(|| fault.name.clone(), |f| f.kind.name().to_owned()),
+        group: kind::group(run, &kind, fault, leader_before.map(|(node, _)| node)),
+        kind,
         target: planned.map_or_else(|| node_list(&fault.nodes), |f| f.target.to_string()),
         nodes: fault.nodes.clone(),
         asked_s: fault.asked_s,
@@ -264,11 +295,15 @@ fn figures(
         healing,
         unavailable_by_operation: service
             .kinds()
-            .map(|kind| (kind, Unavailable::of(service, Some(kind), (at_fault, Begun::By(onset_s)), &quiet)))
+            .map(|kind| {
+                (kind, net(Unavailable::of(service, Some(kind), (at_fault, Begun::By(onset_s)), &quiet)))
+            })
             .collect(),
         longest_gap: service.longest_gap(fault.asked_s, charged_s),
         mean_gap_ms: baseline.and_then(|b| service.mean_gap_ms((b.from_s, b.to_s))),
         recover,
+        recover_doubt_ms: (most_s.max(start) - least_s.max(start)) * 1e3,
+        impact: impact.map(|to_s| (from_s, to_s)),
         settle,
         again: fault.healed_s.map_or(Again::NotSeen, |healed_s| match healed_in_time_s {
             None if by_fault => Again::NotSeen,
@@ -276,7 +311,8 @@ fn figures(
             Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
         }),
         settled_s,
-        lost_work: service.lost_between(fault.asked_s, lost_until_s),
+        lost_work: lost_by_operation.values().sum(),
+        lost_by_operation,
         caught_up_ms: None,
         baseline,
         until_s,

@@ -1,14 +1,14 @@
-//! The figures of all faults of one kind together.
+//! The figures of all faults of one group together.
 
-use loadgen_record::statistics::Distribution;
-use loadgen_scenario::FailoverFigure;
+use loadgen_record::{MemberKind, read::RunDirectory, statistics::Distribution};
+use loadgen_scenario::{FailoverFigure, Target};
 
-use super::{Failover, Recover, Unavailable};
+use super::{Failover, Recover, Unavailable, occurrence::Occurrence};
 
 /// How the figures of all faults of one kind are distributed, ms.
 #[derive(Debug, Clone, PartialEq)]
 pub struct KindFigures {
-    /// What was done, as in the scenario: `kill`.
+    /// Their [group](Failover::group).
     pub kind: String,
     /// How many there were.
     pub faults: usize,
@@ -21,8 +21,8 @@ pub struct KindFigures {
     /// *unavailable* at the fault, at least.
     pub unavailable: Distribution,
     /// *unavailable* at the fault, at most.
-    pub unavailable_at_most: Distribution,
-    /// The same in the last comparable interval before each of them, at least.
+    pub downtime_at_most: Distribution,
+    /// The noise beside each downtime.
     pub noise: Distribution,
     /// *unavailable* at the healing, at least.
     pub healing: Distribution,
@@ -30,37 +30,51 @@ pub struct KindFigures {
     pub recover: Distribution,
     /// For how many of them *recover* is undecided.
     pub recover_undecided: usize,
+    /// The requests that they lost.
+    pub lost_work: Distribution,
     /// The longest gaps between two answers, with or without requests in them.
     pub longest_gap: Distribution,
 }
 
-impl KindFigures {
-    /// Its figures with their names, in the order of tables.
-    pub fn figures(&self) -> [(&'static str, &Distribution); 6] {
-        [
-            ("elect", &self.elect),
-            ("unavailable, at least", &self.unavailable),
-            ("unavailable, at most", &self.unavailable_at_most),
-            ("noise", &self.noise),
-            ("healing, at least", &self.healing),
-            ("recover", &self.recover),
-        ]
+/// The group of a fault. Faults of leaders, followers and workers are not pooled, so it names the role that was hit, unless
+/// the scenario always aims this type at the same role.
+pub(super) fn group(run: &RunDirectory, kind: &str, fault: &Occurrence, leader: Option<u64>) -> String {
+    let (faults, voters) = (&run.scenario.faults, u64::from(run.scenario.cluster.nodes));
+    let target = faults.get(fault.index).map(|planned| &planned.target);
+    let is_role =
+        !matches!(target, Some(Target::Members(_) | Target::Random | Target::Minority | Target::Same));
+    let mut same_kind = faults.iter().filter(|planned| planned.kind.name() == kind);
+    if is_role && same_kind.all(|planned| Some(&planned.target) == target) {
+        return kind.to_owned();
     }
+    let role = match leader {
+        Some(leader) if fault.nodes.iter().all(|node| MemberKind::of(*node) == MemberKind::Node) => {
+            if fault.nodes.contains(&leader) {
+                "leader"
+            } else if fault.nodes.iter().all(|node| *node > voters) {
+                "worker"
+            } else {
+                "follower"
+            }
+        }
+        _ => return kind.to_owned(),
+    };
+    format!("{kind}:{role}")
 }
 
 /// The figures of each kind of fault, in the order in which they were first injected.
 pub fn kinds(failovers: &[Failover]) -> Vec<KindFigures> {
     let mut names: Vec<&str> = Vec::new();
     for fault in failovers {
-        if !names.contains(&fault.kind.as_str()) {
-            names.push(&fault.kind);
+        if !names.contains(&fault.group.as_str()) {
+            names.push(&fault.group);
         }
     }
     names.into_iter().map(|name| of_kind(failovers, name)).collect()
 }
 
 fn of_kind(failovers: &[Failover], kind: &str) -> KindFigures {
-    let all = || failovers.iter().filter(|fault| fault.kind == kind);
+    let all = || failovers.iter().filter(|fault| fault.group == kind);
     let figure = |figure| all().filter_map(|fault| fault.figure(figure)).collect();
     let gap = |fault: &Failover| match fault.longest_gap.open_ended {
         true => f64::INFINITY,
@@ -73,16 +87,14 @@ fn of_kind(failovers: &[Failover], kind: &str) -> KindFigures {
         unknown: all().filter(|fault| fault.is_distinguishable().is_none()).count(),
         elect: figure(FailoverFigure::Elect),
         unavailable: figure(FailoverFigure::Unavailable),
-        unavailable_at_most: all()
+        downtime_at_most: all()
             .map(|fault| fault.unavailable.at_most_ms().unwrap_or(f64::INFINITY))
             .collect(),
-        noise: all()
-            .filter_map(|fault| fault.unavailable.noise)
-            .map(|noise| noise.latest.at_least_ms())
-            .collect(),
+        noise: all().filter_map(|fault| fault.unavailable.noise_ms()).collect(),
         healing: all().filter_map(|fault| fault.healing.as_ref()).map(Unavailable::figure_ms).collect(),
         recover: figure(FailoverFigure::Recover),
         recover_undecided: all().filter(|fault| matches!(fault.recover, Recover::Undecided { .. })).count(),
         longest_gap: all().map(gap).collect(),
+        lost_work: figure(FailoverFigure::LostWork),
     }
 }

@@ -12,17 +12,18 @@ mod analysis;
 mod answers;
 mod catch_up;
 mod disturbance;
+mod impact;
 mod instant;
 mod kind;
 mod noise;
 mod occurrence;
 mod part;
 mod quiet;
-
 mod recovery;
 mod service;
 mod tenures;
 mod unavailable;
+mod usual;
 pub mod words;
 
 use std::collections::BTreeMap;
@@ -48,6 +49,8 @@ pub struct Failover {
     pub labels: BTreeMap<u64, String>,
     /// The type of the fault, as in the scenario.
     pub kind: String,
+    /// The faults with which it is pooled: its type, as in `kill`, or also whom it hit, as in `kill:leader`.
+    pub group: String,
     /// The target, as in the scenario: `leader`, `random`, `minority`, `majority`, `all`, `n2`.
     pub target: String,
     /// The numbers of the nodes into which it was injected.
@@ -75,10 +78,14 @@ pub struct Failover {
     pub longest_gap: Gap,
     /// The mean time between answers before the fault, ms.
     pub mean_gap_ms: Option<f64>,
-    /// *recover*: from the fault to the beginning of the first second that is about as good as before for every kind of
-    /// operation, but not before the end of an outage at the fault that is distinguishable from noise, or of a loss of
-    /// work. Seconds slide in steps of 100 ms, which is the resolution.
+    /// *recover*: from the fault until service was as good as before, at least. That is after the last requests that were lost or
+    /// slow because of it, and needs a good second afterwards. See [`Self::recover_ms`] for both bounds.
     pub recover: Recover,
+    /// How much later than that the first request came that shows the recovery, ms.
+    pub recover_doubt_ms: f64,
+    /// From when to when users suffered, s. It begins when the first lost request was due, if that was in flight. `None` if
+    /// they noticed nothing.
+    pub impact: Option<(f64, f64)>,
     /// Whether it was healed and service was good again after that. If so, `After` says when it settled. `Undecided`
     /// also if it was
     /// healed only after the load had ended.
@@ -89,9 +96,11 @@ pub struct Failover {
     /// `None` if that
     /// did not happen before the next fault or the end of the load.
     pub settled_s: Option<f64>,
-    /// *lost work*: operations that were not answered in time (failed, unknown, shed), and were due between the fault and
-    /// the end of the second in which it settled; if it did not, the next fault or the end.
+    /// *lost work*: operations that were not answered in time (failed, unknown, shed), and were in flight at the fault, or
+    /// due until the end of the second in which it settled; if it did not, until the next fault or the end.
     pub lost_work: u64,
+    /// The same for each kind of operation that has any.
+    pub lost_by_operation: BTreeMap<OperationId, u64>,
     /// *caught up*: from the healing until every node of the fault was seen to have everything that the cluster had
     /// then, ms. Nodes
     /// are asked once a second, so it may have been up to a second earlier. `None` if it was not seen.
@@ -150,7 +159,7 @@ impl Failover {
 
     /// The lower and the upper bound of *elect*, ms; `None` if nobody was elected, or nobody had to be.
     pub fn elect_ms(&self) -> Option<(f64, f64)> {
-        self.elect.ms().map(|ms| ((ms - self.uncertainty_ms()).max(0.0), ms))
+        self.elect.ms().map(|ms| ((ms - self.uncertainty_ms() - self.elect.unseen_ms()).max(0.0), ms))
     }
 
     /// When the new leader was first seen, s.
@@ -161,8 +170,7 @@ impl Failover {
     /// The lower and the upper bound of *recover*, ms. Both are 0 if users noticed nothing.
     pub fn recover_ms(&self) -> Option<(f64, f64)> {
         let ms = self.recover.ms()?;
-        let was_noticed = ms > 0.0 || self.unavailable.is_distinguishable() == Some(true);
-        Some((ms, if was_noticed { ms + self.uncertainty_ms() } else { ms }))
+        Some((ms, self.impact.map_or(ms, |_| ms + self.recover_doubt_ms + self.uncertainty_ms())))
     }
 
     /// The parts of a failover, in order, as far as they were seen. Empty without an election.
@@ -172,14 +180,19 @@ impl Failover {
             let most_ms = (to_s - from_s) * 1e3;
             Phase { part, from_s, to_s, ms: ((most_ms - uncertainty_ms).max(0.0), most_ms) }
         };
+        let (uncertainty_ms, unseen_ms) = (self.uncertainty_ms(), self.elect.unseen_ms());
         let mut phases = match self.detected_s {
-            Some(detected_s) => vec![
-                phase(PhaseKind::Detection, self.asked_s, detected_s, self.uncertainty_ms()),
+            // Polls show a node without a leader as late as they show a new leader.
+            Some(detected_s) if unseen_ms == 0.0 => vec![
+                phase(PhaseKind::Detection, self.asked_s, detected_s, uncertainty_ms),
                 phase(PhaseKind::Election, detected_s, elected_s, 0.0),
             ],
-            None => {
-                vec![phase(PhaseKind::DetectionAndElection, self.asked_s, elected_s, self.uncertainty_ms())]
-            }
+            _ => vec![phase(
+                PhaseKind::DetectionAndElection,
+                self.asked_s,
+                elected_s,
+                uncertainty_ms + unseen_ms,
+            )],
         };
         let Stretch { from_s, to_s, open_ended, .. } = self.unavailable.stretch;
         if from_s < elected_s && elected_s < to_s && !open_ended {
@@ -293,6 +306,8 @@ pub enum Elect {
     After {
         /// How long after the request of the fault, ms. This is the upper bound.
         ms: f64,
+        /// How long it may have led before a poll showed that, ms.
+        unseen_ms: f64,
         /// The node that was elected.
         node: u64,
         /// The term of the new leader; 0 if the system reports none.
@@ -307,6 +322,10 @@ impl Elect {
             Self::After { ms, .. } => Some(ms),
             Self::NotLeader | Self::Never => None,
         }
+    }
+
+    fn unseen_ms(self) -> f64 {
+        if let Self::After { unseen_ms, .. } = self { unseen_ms } else { 0.0 }
     }
 }
 

@@ -9,7 +9,7 @@ use loadgen_record::statistics::nearest_rank;
 /// This part may be unanswered or slow, in addition to what was unanswered before.
 const SPARED: f64 = 0.05;
 /// An answer is slow if it took this many times as long as usual.
-const SLOWER: f64 = 2.0;
+pub(super) const SLOWER: f64 = 2.0;
 /// How often a comparison may say *worse* by chance.
 const ERROR: f64 = 0.01;
 /// The corresponding quantile of the normal distribution.
@@ -36,15 +36,20 @@ impl Waits {
         &self.0[..self.0.partition_point(|wait| wait.is_finite())]
     }
 
-    /// The p99 of those that were answered.
-    pub(super) fn p99_ms(&self) -> Option<f64> {
+    /// A quantile of those that were answered.
+    pub(super) fn quantile_ms(&self, q: f64) -> Option<f64> {
         let answered = self.answered();
-        nearest_rank(answered.len(), 0.99).map(|rank| answered[rank])
+        nearest_rank(answered.len(), q).map(|rank| answered[rank])
+    }
+
+    /// How likely the next one is not answered. That is never 0, however many were (Laplace's rule).
+    pub(super) fn loss_rate(&self) -> f64 {
+        (self.0.len() - self.answered().len() + 1) as f64 / (self.0.len() + 2) as f64
     }
 
     /// Whether users were served about as well as `before`. If none was served before, they were not.
     pub(super) fn is_as_good_as(&self, before: &Self) -> bool {
-        let Some(usual_ms) = before.p99_ms() else { return false };
+        let Some(usual_ms) = before.quantile_ms(0.99) else { return false };
         self.is_served_within(SLOWER * usual_ms, before) && !are_larger(&self.0, &before.0, SLOWER)
     }
 

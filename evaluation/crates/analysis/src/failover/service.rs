@@ -17,7 +17,7 @@ use super::{Again, Gap, answers::Answers, recovery::Waits};
 use crate::downtime::{Stretch, Stretches, Sweep, demand};
 
 /// The first good second is searched for in steps of this length, s.
-const STEP_S: f64 = 0.1;
+pub(super) const STEP_S: f64 = 0.1;
 /// The length of the intervals that are compared with the time before the fault, s.
 pub(super) const SECOND_S: f64 = 1.0;
 /// The latency of a kind of operation is compared with that before a fault if this many were answered then.
@@ -33,7 +33,7 @@ pub struct Baseline {
     /// When the measurement ended, s.
     pub to_s: f64,
     /// The successes that arrived in this time, per second.
-    pub goodput: f64,
+    pub throughput: f64,
     /// The p99 latency of the operations that were due and succeeded in this time, ms.
     pub p99_ms: f64,
 }
@@ -49,7 +49,7 @@ enum Test {
 
 /// How long users waited in some time: all of them, and those of each kind of operation.
 #[derive(Debug)]
-struct Period {
+pub(super) struct Period {
     all: Waits,
     by_kind: BTreeMap<OperationId, Waits>,
 }
@@ -67,6 +67,11 @@ impl Period {
         by_kind.retain(|kind, _| main.contains(kind));
         let by_kind = by_kind.into_iter().map(|(kind, waits)| (kind, Waits::of(waits.into_iter())));
         Self { all, by_kind: by_kind.collect() }
+    }
+
+    /// A quantile of the latency of a kind of operation; of all kinds, if none of that kind was answered.
+    pub(super) fn quantile_ms(&self, kind: OperationId, q: f64) -> Option<f64> {
+        self.by_kind.get(&kind).and_then(|waits| waits.quantile_ms(q)).or_else(|| self.all.quantile_ms(q))
     }
 }
 
@@ -124,7 +129,7 @@ pub(super) struct Service<'a> {
     /// When successes completed, ascending.
     successes: Table<f64>,
     /// In the order in which they were due.
-    operations: Rows<'a, Operation>,
+    pub(super) operations: Rows<'a, Operation>,
     kinds: Vec<OperationId>,
     /// The operations that are judged one by one.
     pub(super) main: BTreeSet<OperationId>,
@@ -132,8 +137,10 @@ pub(super) struct Service<'a> {
     stretches: Stretches,
     /// The outages of each kind of operation, if there are several: users who requested other kinds do not count.
     by_kind: BTreeMap<OperationId, Stretches>,
-    /// When operations were due that were not answered in time, ascending.
-    lost: Table<f64>,
+    /// The operations that were not answered in time, in the same order.
+    pub(super) lost: Table<Operation>,
+    /// The longest time that a user waited, s.
+    pub(super) longest_wait_s: f64,
     /// The last baseline that was used, s, with its operations.
     before: RefCell<Option<(Span, Rc<Period>)>>,
     /// Cached results of each test.
@@ -165,6 +172,7 @@ impl<'a> Service<'a> {
             kinds.iter().filter(|_| kinds.len() > 1).map(|kind| (*kind, sweep())).collect();
         let mut successes = Sorter::new(run.storage());
         let mut lost = Table::new(run.storage());
+        let mut longest_wait_s: f64 = 0.0;
         let mut last_wait_s = f64::NEG_INFINITY;
         let mut last_answer_s = f64::NEG_INFINITY;
         for operation in operations {
@@ -173,13 +181,14 @@ impl<'a> Service<'a> {
             if let Some(sweep) = by_kind.get_mut(&operation.kind) {
                 sweep.add(demand);
             }
+            longest_wait_s = longest_wait_s.max(demand.end_s - demand.due_s);
             last_wait_s = last_wait_s.max(demand.end_s);
             if let Some(done_s) = operation.latency_ns().and(operation.done_s()) {
                 last_answer_s = last_answer_s.max(demand.end_s);
                 successes.push(done_s);
             }
             if operation.latency_ns().is_none_or(|latency| u128::from(latency) > timeout_ns) {
-                lost.push(operation.due_s());
+                lost.push(operation);
             }
         }
         Self {
@@ -196,6 +205,7 @@ impl<'a> Service<'a> {
                 .map(|(kind, sweep)| (kind, Stretches::new(sweep.finish())))
                 .collect(),
             lost,
+            longest_wait_s,
             before: RefCell::default(),
             known: RefCell::default(),
             last_bad: Cell::default(),
@@ -213,9 +223,9 @@ impl<'a> Service<'a> {
     /// The service between two times, of the operations that were due and ended by then; `None` if none was answered.
     pub(super) fn baseline(&self, from_s: f64, to_s: f64) -> Option<Baseline> {
         let waits = self.waits_within(from_s, to_s).all;
-        let p99_ms = waits.p99_ms()?;
-        let goodput = count_between(self.successes.rows(), from_s, to_s) as f64 / (to_s - from_s);
-        Some(Baseline { from_s, to_s, goodput, p99_ms })
+        let p99_ms = waits.quantile_ms(0.99)?;
+        let throughput = count_between(self.successes.rows(), from_s, to_s) as f64 / (to_s - from_s);
+        Some(Baseline { from_s, to_s, throughput, p99_ms })
     }
 
     /// The beginning of the first second that is as good as `before` and lies between `from_s` and `limit_s`, in steps
@@ -252,7 +262,7 @@ impl<'a> Service<'a> {
         if let Some((_, second)) = known.found.iter().find(|found| holds(found)) {
             return *second;
         }
-        let before = before.map(|before| self.waits_before(before));
+        let before = before.map(|before| self.usual(before));
         let passes = |second: &f64| {
             self.looks.set(self.looks.get() + 1);
             test.passes(&self.waits_between(*second, second + SECOND_S), before.as_deref())
@@ -272,13 +282,14 @@ impl<'a> Service<'a> {
         if let Some((_, found)) = self.last_bad.get().filter(|(of, _)| *of == asked) {
             return found;
         }
-        let before = self.waits_before(before);
+        let before = self.usual(before);
         let is_bad = |second: &f64| {
             self.looks.set(self.looks.get() + 1);
             let waits = self.waits_between(*second, second + SECOND_S);
             !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&before))
         };
-        let found = seconds(from_s, from_s, limit_s).filter(is_bad).last().unwrap_or(from_s);
+        let found =
+            Vec::from_iter(seconds(from_s, from_s, limit_s)).into_iter().rfind(is_bad).unwrap_or(from_s);
         self.last_bad.set(Some((asked, found)));
         found
     }
@@ -287,13 +298,11 @@ impl<'a> Service<'a> {
     pub(super) fn last_loss(&self, before: &Baseline, from_s: f64, to_s: f64) -> Option<f64> {
         let mut to_s = to_s;
         loop {
-            let lost = self.lost.rows();
-            let lost = lost.slice(0..lost.partition_point(|due_s| *due_s < to_s));
-            let last_s = lost.last().filter(|due_s| *due_s >= from_s)?;
+            let last_s = self.lost.rows().due_between(from_s, to_s.max(from_s)).last()?.due_s();
             to_s = last_s - SECOND_S;
             self.looks.set(self.looks.get() + 1);
             let second = self.waits_between(to_s.max(from_s), last_s + EPSILON_S);
-            if !Test::Answered.passes(&second, Some(&self.waits_before(before))) {
+            if !Test::Answered.passes(&second, Some(&self.usual(before))) {
                 return Some(last_s);
             }
         }
@@ -338,7 +347,7 @@ impl<'a> Service<'a> {
         let is_answered = if is_whole {
             self.first_second(Test::Answered, before, (start_s, limit_s), from_s).is_some()
         } else {
-            let before = before.map(|before| self.waits_before(before));
+            let before = before.map(|before| self.usual(before));
             Test::Answered.passes(&self.waits_between(from_s, limit_s), before.as_deref())
         };
         if is_answered { Again::Answered } else { Again::NotSeen }
@@ -358,13 +367,23 @@ impl<'a> Service<'a> {
 
     /// How long users waited before a fault. Consecutive faults often have the same baseline, so the last one is
     /// cached.
-    fn waits_before(&self, before: &Baseline) -> Rc<Period> {
+    pub(super) fn usual(&self, before: &Baseline) -> Rc<Period> {
         let time = (before.from_s, before.to_s);
         let mut memory = self.before.borrow_mut();
         match memory.as_ref().filter(|(of, _)| *of == time) {
             Some((_, waits)) => waits.clone(),
             None => memory.insert((time, Rc::new(self.waits_within(time.0, time.1)))).1.clone(),
         }
+    }
+
+    /// How likely an operation was not answered before a fault.
+    pub(super) fn loss_rate(&self, before: &Baseline) -> f64 {
+        self.usual(before).all.loss_rate()
+    }
+
+    /// When an operation was answered, or its user gave up or was refused, s.
+    pub(super) fn end_of(&self, operation: &Operation) -> f64 {
+        demand(self.run)(operation).end_s
     }
 
     /// How long users waited whose operations were due between two times.
@@ -383,7 +402,7 @@ impl<'a> Service<'a> {
 
     /// Operations due in `[from_s, to_s)` that were not answered in time.
     pub(super) fn lost_between(&self, from_s: f64, to_s: f64) -> u64 {
-        count_between(self.lost.rows(), from_s, to_s) as u64
+        self.lost.rows().due_between(from_s, to_s.max(from_s)).len() as u64
     }
 
     /// The outages of one kind of operation, or of all.

@@ -29,6 +29,8 @@ pub struct Unavailable {
     pub noise: Option<Noise>,
     /// The kind of operation that was not answered; `None` if no operation of any kind was.
     pub operation: Option<OperationId>,
+    /// The usual latency that the outage leaves out and its noise does not, s.
+    pub usual_s: f64,
 }
 
 /// Which outages of a window count.
@@ -81,7 +83,7 @@ impl Unavailable {
     ) -> Self {
         let stretches = service.stretches(operation);
         let noise = Noise::of(stretches, quiet, window.length_s(begun));
-        Self { stretch: window.longest(stretches, begun), noise, operation }
+        Self { stretch: window.longest(stretches, begun), noise, operation, usual_s: 0.0 }
     }
 
     /// The outage of the worst kind of operation: the longest, unless that is normal for its kind and a shorter one is
@@ -160,7 +162,7 @@ impl Unavailable {
 
     /// Whether no user waited, usually because there were no requests.
     pub fn nobody_waited(&self) -> bool {
-        self.stretch.to_s <= self.stretch.from_s && !self.stretch.open_ended
+        self.stretch.to_s + self.usual_s <= self.stretch.from_s && !self.stretch.open_ended
     }
 
     /// The lower bound of the outage, ms.
@@ -181,6 +183,7 @@ impl Unavailable {
     /// Whether it is distinguishable from noise, which means longer. `None` if there is no noise to compare it with, or
     /// too little.
     pub fn is_distinguishable(&self) -> Option<bool> {
-        self.noise.and_then(|noise| noise.is_exceeded_by(&self.stretch))
+        let waited = Stretch { to_s: self.stretch.to_s + self.usual_s, ..self.stretch };
+        self.noise.and_then(|noise| noise.is_exceeded_by(&waited))
     }
 }

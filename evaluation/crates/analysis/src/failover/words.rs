@@ -3,7 +3,7 @@
 use loadgen_record::quantity::{counted, time, times};
 use loadgen_scenario::{client::OperationNames, fault::FaultKind};
 
-use super::{Elect, Failover, Noise, Recover, Unavailable};
+use super::{Elect, Failover, Recover, Unavailable};
 
 /// `killed`, `paused`.
 pub fn participle(fault: &Failover) -> String {
@@ -94,7 +94,9 @@ pub fn unavailable(stretch: &Unavailable) -> String {
 
 /// The noise beside *unavailable*, and whether *unavailable* is distinguishable from it.
 pub fn noise(stretch: &Unavailable) -> String {
-    let Some(noise) = stretch.noise else { return "no baseline".to_owned() };
+    let Some((noise, longest)) = stretch.noise.zip(stretch.noise_ms().map(time)) else {
+        return "no baseline".to_owned();
+    };
     let finding = match stretch.is_distinguishable() {
         _ if stretch.nobody_waited() => "",
         Some(false) if exceeded_baseline_ms(stretch).is_some() => "may be chance; ",
@@ -103,12 +105,7 @@ pub fn noise(stretch: &Unavailable) -> String {
         None if noise.ongoing => "began before the fault; ",
         None => "too little data to compare; ",
     };
-    format!("{finding}baseline max {} in {}", longest_noise(&noise), counted(noise.times as u64, "window"))
-}
-
-/// The longest outage without a fault: `1.2 to 3.4 ms`.
-pub fn longest_noise(noise: &Noise) -> String {
-    unavailable(&Unavailable { stretch: noise.worst, noise: None, operation: None })
+    format!("{finding}noise {longest} in {}", counted(noise.times as u64, "window"))
 }
 
 /// *unavailable* in words, and whether it is no more than noise.
@@ -145,6 +142,23 @@ pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
     match stretch.operation {
         Some(kind) => format!("{} ({} requests)", unavailable(stretch), names.of(kind)),
         None => unavailable(stretch),
+    }
+}
+
+/// What a fault cost users: `760 requests lost, recovered after 4.0 s`.
+pub fn impact(fault: &Failover) -> String {
+    let lost = match fault.lost_work {
+        0 => "no request lost".to_owned(),
+        count => format!("{} lost", counted(count, "request")),
+    };
+    match fault.recover {
+        Recover::After { .. } if fault.impact.is_none() => lost,
+        Recover::After { .. } => format!("{lost}, recovered after {}", recover(fault)),
+        Recover::Never => format!("{lost}, not recovered"),
+        Recover::Undecided { seen_ms } if seen_ms > 0.0 => {
+            format!("{lost}, not recovered within {}", time(seen_ms))
+        }
+        Recover::Undecided { .. } => format!("{lost}, recovery not observed"),
     }
 }
 

@@ -26,7 +26,7 @@ fn all_well_is_a_pass() {
 fn a_limit_that_does_not_hold_fails_by_name() {
     let judgement = verdict(|run| run.scenario.pass.limits[0].value = 1.0);
     assert_eq!(judgement.verdict, Verdict::Fail);
-    assert!(judgement.reasons[0].contains("fault[*].unavailable <= 1s"), "{judgement:?}");
+    assert!(judgement.reasons[0].contains("fault[*].downtime <= 1s"), "{judgement:?}");
 }
 
 #[test]

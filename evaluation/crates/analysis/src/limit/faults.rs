@@ -45,7 +45,8 @@ impl Delays<'_> {
         if self.stalls.is_empty() {
             return fault.lost_work as f64;
         }
-        let during = self.run.rows().due_between(fault.asked_s, fault.until_s + RECOVERED_S);
+        let from_s = fault.impact.map_or(fault.asked_s, |(from_s, _)| from_s);
+        let during = self.run.rows().due_between(from_s, fault.until_s + RECOVERED_S);
         let stalled =
             during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.discount(o).is_none());
         fault.lost_work.saturating_sub(stalled.count() as u64) as f64

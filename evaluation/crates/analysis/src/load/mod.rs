@@ -3,6 +3,7 @@
 //! A request belongs to the period in which it was *due*, whether it was shed or answered late. Only throughput is different:
 //! it counts a success in the period in which it *arrived*, so it cannot exceed what the system can do.
 
+mod batches;
 mod pace;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{OperationId, OutcomeKind};
 
+use self::batches::Arrivals;
 use crate::tally::Tally;
 
 /// A ramp is measured in steps of this length, s.
@@ -31,8 +33,6 @@ pub struct LoadFigures {
     pub steps: Vec<Step>,
     /// The seals that each node completed; empty if there were none, or they were not recorded.
     pub tasks: BTreeMap<u64, u64>,
-    /// The successes that arrived before the load ended. Unlike all else here, it includes the warm-up.
-    pub arrived: u64,
 }
 
 /// Some requests in some time.
@@ -61,7 +61,7 @@ pub struct Step {
     pub rate: f64,
     /// The requests that were due, per second.
     pub offered: f64,
-    /// The successes that arrived, per second.
+    /// The successes that arrived, per second. If they came in batches, only whole periods between those count.
     pub throughput: f64,
     /// The share of the requests that succeeded; `None` if none was due.
     pub success_rate: Option<f64>,
@@ -96,17 +96,18 @@ impl LoadFigures {
             parts.get(place).filter(|(from_s, ..)| *from_s <= at_s).map(|_| place)
         };
         let mut by_part = vec![Flow::default(); parts.len()];
+        let mut arrivals = vec![Arrivals::default(); parts.len()];
         let mut by_kind: BTreeMap<OperationId, Flow> = BTreeMap::new();
-        let (mut arrived, end_s) = (0, run.end_s());
         for operation in run.rows() {
             let done_s = operation.done_s().filter(|_| operation.outcome == OutcomeKind::Ok);
-            arrived += u64::from(done_s.is_some_and(|at_s| at_s < end_s));
             let own = by_kind.entry(operation.kind).or_default();
             if let Some(place) = place(operation.due_s()) {
                 by_part[place].due += 1;
                 own.due += 1;
             }
-            if let Some(place) = done_s.and_then(place) {
+            if let Some((at_s, place)) = done_s.zip(done_s.and_then(place)) {
+                let (from_s, to_s, _) = parts[place];
+                arrivals[place].add((at_s - from_s) / (to_s - from_s));
                 by_part[place].arrived += 1;
                 own.arrived += 1;
             }
@@ -126,10 +127,9 @@ impl LoadFigures {
             .map(|(kind, flow)| (kind, period(flow, tallies.remove(&kind).unwrap_or_default())));
         Self {
             by_operation: by_operation.collect(),
-            steps: steps(run, &parts, &by_part),
+            steps: steps(run, &parts, &by_part, &arrivals),
             all,
             tasks: tasks(run),
-            arrived,
         }
     }
 
@@ -181,10 +181,10 @@ fn parts(run: &RunDirectory) -> Vec<(f64, f64, f64)> {
     parts
 }
 
-fn steps(run: &RunDirectory, parts: &[(f64, f64, f64)], flows: &[Flow]) -> Vec<Step> {
+fn steps(run: &RunDirectory, parts: &[(f64, f64, f64)], flows: &[Flow], answers: &[Arrivals]) -> Vec<Step> {
     let load = &run.scenario.load;
     let is_scheduled = !load.flows.values().any(|flow| flow.varies);
-    let step = |(&(from_s, to_s, arrivals), flow): (&(f64, f64, f64), &Flow)| {
+    let step = |((&(from_s, to_s, arrivals), flow), answers): ((&(f64, f64, f64), &Flow), &Arrivals)| {
         let due = Tally::count(run.rows().due_between(from_s, to_s).iter(), run.precision());
         let offered = flow.due as f64 / (to_s - from_s);
         Step {
@@ -197,14 +197,15 @@ fn steps(run: &RunDirectory, parts: &[(f64, f64, f64)], flows: &[Flow]) -> Vec<S
                 offered
             },
             offered,
-            throughput: flow.arrived as f64 / (to_s - from_s),
+            throughput: answers.sustained() / (to_s - from_s),
             success_rate: due.success_rate(),
             p50_ms: due.latencies.quantile_ms(0.5),
             p99_ms: due.latencies.quantile_ms(0.99),
             kept_up: (flow.arrived as f64 / flow.due as f64).min(1.0),
         }
     };
-    let mut steps = Vec::from_iter(parts.iter().zip(flows).map(step).filter(|step| step.rate > 0.0));
+    let mut steps =
+        Vec::from_iter(parts.iter().zip(flows).zip(answers).map(step).filter(|step| step.rate > 0.0));
     if steps.len() > 1 {
         pace::kept_up(run, &steps).into_iter().zip(&mut steps).for_each(|(share, step)| step.kept_up = share);
     }

@@ -1,6 +1,6 @@
 //! The instant of a kill, the election, the downtime and later outages.
 
-use evaluation_calibration::{Failover, Latency, Outage, Script};
+use evaluation_calibration::{Effect, Failover, Latency, Outage, Script};
 use loadgen_record::quantity::times;
 use loadgen_scenario::{Limit, OperationKind};
 use rand::RngExt as _;
@@ -9,7 +9,7 @@ use crate::{assert_near, for_seeds, outputs::Outputs, scenario};
 
 /// Asserts that the truth lies between two bounds, which are at most `width` apart.
 #[track_caller]
-fn assert_bounded(what: &str, (low, high): (f64, f64), (least, most): (i64, i64), width: i64) {
+pub fn assert_bounded(what: &str, (low, high): (f64, f64), (least, most): (i64, i64), width: i64) {
     let holds = low <= most as f64 + 1e-3 && least as f64 <= high + 1e-3 && high - low <= width as f64 + 1e-3;
     assert!(
         holds,
@@ -27,14 +27,14 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         let detected = rng.random_range(2..300);
         let elected = detected + rng.random_range(2..200);
         let length = elected + rng.random_range(0..150) + if only.is_some() { 400 } else { 30 };
-        let mut outages = vec![Outage { during: 0..length, only, refuses: false }];
+        let mut outages = vec![Outage { during: 0..length, only, effect: Effect::Holds }];
         // Every second one has a later outage, which is longer than the downtime.
         let later = (seed % 2 == 1).then(|| length + rng.random_range(50..200));
         let later_at = length + rng.random_range(600..1_200);
         outages.extend(later.map(|later| Outage {
             during: later_at..later_at + later,
             only: None,
-            refuses: false,
+            effect: Effect::Holds,
         }));
         // Like a container engine, the driver may take long before and after the instant.
         let [delay, confirmed] =
@@ -45,7 +45,7 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         let outages = Vec::from_iter(is_noisy.then(|| Outage {
             during: 1_000..1_100 + length,
             only: None,
-            refuses: false,
+            effect: Effect::Holds,
         }));
         let script = Script { latency, outages, failovers: vec![failover.clone()], ..Script::default() };
 
@@ -58,14 +58,12 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         let mut scenario = scenario(seed, [3, 5][rng.random_range(..2_usize)], &load);
         // All of these are false, and the last one only because of the later outage, if there is one.
         let longest = later.unwrap_or(length);
-        let limits = [
-            format!("fault[*].elect < {}ms", elected - 1),
-            format!("fault[*].unavailable < {}ms", longest - 1),
-        ];
+        let limits =
+            [format!("fault[*].elect < {}ms", elected - 1), format!("fault[*].downtime < {}ms", longest - 1)];
         scenario.pass.limits =
             limits.iter().map(|text| Limit::parse(text, 1, Default::default()).unwrap()).collect();
         let outputs = Outputs::of_run(&script, scenario);
-        let (json, wide) = (outputs.json(), outputs.table("failover.csv").remove(0));
+        let (json, row) = (outputs.json(), outputs.table("failover.csv").remove(0));
         let (fault, instant) = (&json["faults"][0], outputs.ledgers[0].kills[0]);
         assert_eq!(instant, asked + delay);
 
@@ -78,7 +76,7 @@ fn the_bounds_of_a_failover_contain_the_truth() {
             confirmed.min(detected)
         };
         let doubt = delay + evidence;
-        let [from, to] = ["asked_at_s", "injected_at_s"].map(|column| 1e3 * wide.number(column));
+        let [from, to] = ["asked_at_s", "injected_at_s"].map(|column| 1e3 * row.number(column));
         assert_bounded("instant", (from, to), (instant, instant), doubt);
 
         if only.is_none() {
@@ -96,7 +94,7 @@ fn the_bounds_of_a_failover_contain_the_truth() {
                 (elected - detected) as f64,
                 0.0,
             );
-            assert_near("failover.csv", wide.number("elect_at_least_ms"), elect.0, 0.0);
+            assert_near("failover.csv", row.number("elect_at_least_ms"), elect.0, 0.0);
             assert_near("summary.json", fault["elect_at_most_ms"].as_f64().unwrap(), elect.1, 0.0);
             outputs.assert_shown("fault-0", &format!("elected after {}", times(elect.0, elect.1)));
             assert_eq!(json["limits"][0]["holds"], false);
@@ -109,15 +107,14 @@ fn the_bounds_of_a_failover_contain_the_truth() {
             );
         }
 
-        // Users also wait for the usual latency at both ends. The bounds are as far apart as the requests of a kind.
-        let waited = |length| (length, length + 2 * latency.least);
-        let width = if only.is_some() { 30 } else { 4 } * 1_000 / rate;
-        let downtime = outputs.figure("fault-0.unavailable");
+        // The bounds are as far apart as the requests of a kind, and the usual latency.
+        let width = if only.is_some() { 30 } else { 4 } * 1_000 / rate + latency.least;
+        let downtime = outputs.figure("fault-0.downtime");
         let (low, high) = downtime.bounds();
-        assert_bounded("downtime", (low, high), waited(length), width);
-        assert_near("failover.csv", wide.number("unavailable_at_least_ms"), low, 0.0);
-        assert_near("summary.json", fault["unavailable"]["at_most_ms"].as_f64().unwrap(), high, 0.0);
-        assert_eq!(wide.text("unavailable_operation"), only.map_or("", OperationKind::name));
+        assert_bounded("downtime", (low, high), (length, length), width);
+        assert_near("failover.csv", row.number("downtime_at_least_ms"), low, 0.0);
+        assert_near("summary.json", fault["downtime"]["at_most_ms"].as_f64().unwrap(), high, 0.0);
+        assert_eq!(row.text("downtime_operation"), only.map_or("", OperationKind::name));
         // A bound that ends in exactly .5 may be rounded either way.
         let words = [(-1e-6, -1e-6), (-1e-6, 1e-6), (1e-6, -1e-6), (1e-6, 1e-6)]
             .map(|off| times(low + off.0, high + off.1));
@@ -137,10 +134,10 @@ fn the_bounds_of_a_failover_contain_the_truth() {
             assert_bounded(
                 "later outage",
                 outputs.figure("fault-0.later_outage").bounds(),
-                waited(later),
-                4_000 / rate,
+                (later, later),
+                4_000 / rate + latency.least,
             );
-            assert_eq!(wide.text("healing_operation"), "", "all kinds had it");
+            assert!(fault["later_outage"]["operation"].is_null(), "all kinds had it");
         }
         assert_eq!(json["limits"][1]["holds"], false, "{}", json["limits"][1]);
     });
@@ -152,7 +149,7 @@ fn an_experiment_says_that_only_some_runs_had_a_later_outage() {
         [[fault]]\nat = '4s'\ndo = 'kill'\ntarget = 'leader'\nheal = '2s'";
     let run = |outages: &[(i64, i64)]| {
         let outages =
-            outages.iter().map(|&(from, to)| Outage { during: from..to, only: None, refuses: false });
+            outages.iter().map(|&(from, to)| Outage { during: from..to, only: None, effect: Effect::Holds });
         let failovers =
             vec![Failover { detected: 10, elected: 20, outages: outages.collect(), ..Failover::default() }];
         (
@@ -161,8 +158,9 @@ fn an_experiment_says_that_only_some_runs_had_a_later_outage() {
         )
     };
     let outputs = Outputs::of_experiment([run(&[(0, 200)]), run(&[(0, 200), (1_000, 1_500)])]);
-    assert_near("downtime", outputs.value("kill.unavailable.p50"), 200.0, 0.0);
-    assert_near("later outage", outputs.value("kill.later_outage.max"), 500.0, 0.0);
+    // Lower bounds leave out the usual latency.
+    assert_near("downtime", outputs.value("kill.downtime.p50"), 199.0, 0.0);
+    assert_near("later outage", outputs.value("kill.later_outage.max"), 499.0, 0.0);
     assert_eq!(outputs.figure("kill.later_outage.max").text("note"), "in 1 of 2 runs");
-    assert!(outputs.summary.contains("500 ms in 1 of 2 runs"), "{}", outputs.summary);
+    assert!(outputs.summary.contains("499 ms in 1 of 2 runs"), "{}", outputs.summary);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_calibration::{Failover, Latency, Outage, Script};
+use evaluation_calibration::{Effect, Failover, Latency, Outage, Script};
 use rand::RngExt as _;
 
 use crate::{for_seeds, outputs::Outputs, scenario};
@@ -52,8 +52,8 @@ fn intervals_of_means_cover_the_truth() {
             (0..rng.random_range(2..=5)).map(|run| (script.clone(), scenario(10 * seed + run, 3, &load)));
         let outputs = Outputs::of_experiment(runs);
         let succeeds = 1.0 - script.errors / 2.0;
-        coverage.add(&outputs, "goodput", f64::from(rate) * succeeds);
-        coverage.add(&outputs, "answered", 100.0 * succeeds);
+        coverage.add(&outputs, "throughput", f64::from(rate) * succeeds);
+        coverage.add(&outputs, "success_rate", 100.0 * succeeds);
         coverage.add(&outputs, "p50", script.latency.quantile(0.5));
         coverage.add(
             &outputs,
@@ -76,7 +76,7 @@ fn intervals_of_the_median_downtime_cover_the_truth() {
             3 * kills + 3, 3 * kills + 1
         );
         let mut failover = |_| {
-            let outages = vec![Outage { during: 0..lengths.draw(rng), only: None, refuses: false }];
+            let outages = vec![Outage { during: 0..lengths.draw(rng), only: None, effect: Effect::Holds }];
             Failover { detected: 10, elected: 20, outages, ..Failover::default() }
         };
         let script = |run| {
@@ -87,11 +87,11 @@ fn intervals_of_the_median_downtime_cover_the_truth() {
             };
             (script, scenario(10 * seed + run, 3, &load))
         };
-        // A request is due at the instant of each kill, so the lower bound is the length itself.
+        // A request is due at the instant of each kill, so the lower bound is the length without the latency.
         coverage.add(
             &Outputs::of_experiment((0..runs).map(script)),
-            "kill.unavailable.p50",
-            lengths.quantile(0.5),
+            "kill.downtime.p50",
+            lengths.quantile(0.5) - 1.0,
         );
     });
     coverage.assert_95_percent();

@@ -51,33 +51,27 @@ fn the_figures_of_a_load_are_those_of_the_system() {
 
         let (json, run) = (outputs.json(), RunDirectory::open(&outputs.folder).unwrap());
         let regress = Run::of(&outputs.folder, &run, &assess(&run));
-        let check = |figure: &str, truth: f64, pointer: &str, factor: f64, metric: Option<Metric>| {
+        let check = |figure: &str, truth: f64, pointer: &str, metric: Option<Metric>| {
             assert_near(figure, outputs.value(figure), truth, 0.0);
-            assert_near(
-                pointer,
-                factor * json["measured"].pointer(pointer).unwrap().as_f64().unwrap(),
-                truth,
-                0.0,
-            );
+            assert_near(pointer, json["measured"].pointer(pointer).unwrap().as_f64().unwrap(), truth, 0.0);
             metric
                 .into_iter()
                 .for_each(|metric| assert_near("regress", regress.value(&metric).unwrap(), truth, 0.0));
         };
-        check("offered", offered, "/offered_per_s", 1.0, None);
-        check("goodput", arrived / seconds, "/throughput_per_s", 1.0, Some(Metric::Goodput));
+        check("offered", offered, "/offered_per_s", None);
+        check("throughput", arrived / seconds, "/throughput_per_s", Some(Metric::Goodput));
         check(
-            "answered",
+            "success_rate",
             100.0 * latencies.len() as f64 / due,
-            "/success_rate",
-            100.0,
+            "/success_rate_percent",
             Some(Metric::Answered),
         );
-        check("shed", due - reached, "/requests/shed", 1.0, None);
-        check("p50", quantile(0.5), "/latency_ms/p50", 1.0, Some(Metric::MedianOfAll));
-        check("p99", quantile(0.99), "/latency_ms/p99", 1.0, Some(Metric::Tail));
-        check("max", quantile(1.0), "/latency_ms/max", 1.0, None);
+        check("shed", due - reached, "/requests/shed", None);
+        check("p50", quantile(0.5), "/latency_ms/p50", Some(Metric::MedianOfAll));
+        check("p99", quantile(0.99), "/latency_ms/p99", Some(Metric::Tail));
+        check("max", quantile(1.0), "/latency_ms/max", None);
         assert_eq!(due > reached, sheds);
-        assert!(script.capacity.is_none_or(|capacity| outputs.value("goodput") <= capacity + 5.0));
+        assert!(script.capacity.is_none_or(|capacity| outputs.value("throughput") <= capacity + 5.0));
 
         outputs.assert_shown(
             "timeline",
@@ -99,7 +93,7 @@ fn the_figures_of_a_load_are_those_of_the_system() {
             let (all, squares) =
                 (seals.iter().sum::<f64>(), seals.iter().map(|count| count * count).sum::<f64>());
             let evenness = all * all / (f64::from(nodes) * squares);
-            check("evenness", evenness, "/evenness", 1.0, None);
+            check("evenness", evenness, "/evenness", None);
             outputs.assert_shown("shares", &format!("evenness {evenness:.3}"));
             for (count, node) in seals.iter().zip(1..) {
                 assert_near("share", outputs.value(&format!("n{node}.share")), 100.0 * count / all, 0.0);

@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod failover;
+mod impact;
 mod intervals;
 mod load;
 mod outputs;

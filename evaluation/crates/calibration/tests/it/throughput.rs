@@ -1,6 +1,6 @@
 //! Throughput, peak and knee of an experiment with rising load.
 
-use evaluation_calibration::{Latency, Outage, Script};
+use evaluation_calibration::{Effect, Latency, Outage, Script};
 use loadgen_record::quantity::rate;
 use rand::RngExt as _;
 
@@ -20,7 +20,7 @@ fn the_peak_is_the_capacity_and_the_knee_is_the_last_rate_below_it() {
         let script = Script { capacity: Some(capacity), latency, ..Script::default() };
         // The first run has one bad second, and the second one is on a worse machine.
         let bad = STAGE * rng.random_range(0..=kept as i64) + rng.random_range(0..STAGE - 1_000);
-        let outages = vec![Outage { during: bad..bad + 1_000, only: None, refuses: true }];
+        let outages = vec![Outage { during: bad..bad + 1_000, only: None, effect: Effect::Refuses(1.0) }];
         let scripts = [
             Script { outages, ..script.clone() },
             Script { capacity: Some(capacity / 2.0), ..script.clone() },

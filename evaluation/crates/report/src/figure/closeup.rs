@@ -115,8 +115,9 @@ fn describe(
         Elect::NotLeader => None,
     });
     facts.push(format!("{} unanswered", loadgen_record::quantity::counted(fault.lost_work, "request")));
-    facts
-        .extend(fault.baseline.map(|before| format!("throughput before the fault {}", rate(before.goodput))));
+    facts.extend(
+        fault.baseline.map(|before| format!("throughput before the fault {}", rate(before.throughput))),
+    );
     (result, vec![format!("{}; {}", facts.join("; "), crate::words::subject(run))])
 }
 

@@ -50,25 +50,25 @@ const DEFINITIONS: [(&str, &str); 6] = [
     (
         "downtime",
         "The period that began with the fault, in which requests of one type were waiting and none succeeded. The lower \
-         bound counts from the first blocked request, the upper bound from the last response. In limits: unavailable.",
+         bound counts from the first blocked request, without the usual latency; the upper bound from the last response.",
     ),
     (
         "later outage",
-        "The longest such period after that, for instance while the node rejoined. Limits on unavailable count it too.",
+        "The longest such period after that, for instance while the node rejoined. Limits on downtime count it too.",
     ),
     (
-        "baseline",
-        "The same measurement in windows of equal length and load before the fault. Downtime may be chance unless \
-         it clearly exceeds the worst window: by a factor of 1.5 with 300 windows, or 4.6 with nine.",
+        "noise",
+        "The longest such period in windows of equal length and load before the fault. Downtime may be chance unless \
+         it clearly exceeds the noise: by a factor of 1.5 with 300 windows, or 4.6 with nine.",
     ),
     (
         "recovery",
-        "Time until error rate and latency were close to their earlier levels for one second, in steps of 100 ms. \
+        "Time from the fault until error rate and latency were as good as before. \
          Undecided if the next fault or the end of the load came first. In limits: recover.",
     ),
     (
-        "unanswered",
-        "Requests that failed, timed out or were shed until the system had recovered. This is not data loss, which \
+        "lost requests",
+        "Requests that failed, timed out or were shed, from those in flight until the system had settled. This is not data loss, which \
          the checks look for. In limits: lost_work.",
     ),
 ];
@@ -101,7 +101,7 @@ fn kinds(kinds: &[KindFigures]) -> Html {
 
 /// The columns of the table of faults.
 const COLUMNS: [&str; 8] =
-    ["fault", "at", "healed at", "election", "downtime", "later outage", "recovery", "unanswered"];
+    ["fault", "at", "healed at", "election", "downtime", "later outage", "recovery", "lost requests"];
 
 fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Html {
     let has_leader = run.scenario.cluster.names_leader();

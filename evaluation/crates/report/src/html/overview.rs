@@ -10,6 +10,11 @@ pub(super) fn table(assessment: &Assessment) -> Html {
     let (curve, Request { tally, throughput, .. }) = (assessment.curve(), Request::all(assessment));
     let is_measured = assessment.load.all.due.offered > 0;
     let mut cells: Vec<(String, String)> = Vec::new();
+    if let Some(worst) = words::worst_impact(&assessment.failovers) {
+        let which = if assessment.failovers.len() > 1 { ", worst fault" } else { "" };
+        cells.push((format!("lost requests{which}"), thousands(worst.lost_work)));
+        cells.push((format!("recovery{which}"), words::recover(worst)));
+    }
     if let Some(longest) = words::longest_downtime(&assessment.failovers) {
         let which = if assessment.failovers.len() > 1 { "longest " } else { "" };
         let only = words::only_for(longest, assessment.names);

@@ -30,24 +30,26 @@ pub struct Fault {
     /// The time to elect a new leader, at most.
     pub elect_ms: Option<f64>,
     /// The downtime: the outage that begins with the fault.
-    pub unavailable: Outage,
+    pub downtime: Outage,
     /// The longest later outage, until it had settled.
-    pub healing: Option<Outage>,
+    pub later_outage: Option<Outage>,
     /// Whether one of these outages is above noise.
     pub distinguishable: Option<bool>,
-    /// *unavailable* of each operation.
-    pub unavailable_by_operation: BTreeMap<&'static str, Outage>,
+    /// The downtime of each operation.
+    pub downtime_by_operation: BTreeMap<&'static str, Outage>,
     /// The longest gap between two answers, with or without requests in it.
     pub longest_gap_ms: f64,
     /// Whether its end was not observed. Then it is at least this long.
     pub longest_gap_open_ended: bool,
     /// The mean time between answers before the fault.
     pub mean_gap_ms: Option<f64>,
-    /// The recovery time, until the first good second.
+    /// The lower bound of the time until service was as good as before.
     pub recover_ms: Option<f64>,
+    /// Its upper bound.
+    pub recover_at_most_ms: Option<f64>,
     /// Whether there was no time to observe it.
     pub recover_undecided: bool,
-    /// Operations not answered in time.
+    /// Requests that failed, timed out or were shed, those in flight included.
     pub lost_work: u64,
     /// From the healing until its nodes had everything that the cluster had then.
     pub caught_up_ms: Option<f64>,
@@ -59,8 +61,6 @@ pub struct Fault {
     pub elect_at_least_ms: Option<f64>,
     /// Its upper bound.
     pub elect_at_most_ms: Option<f64>,
-    /// The upper bound of the recovery time. `recover_ms` is the lower one.
-    pub recover_at_most_ms: Option<f64>,
     /// What it did: its rows of `evidence.csv`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRow>,
@@ -69,7 +69,7 @@ pub struct Fault {
 /// An outage, with the noise to compare it with.
 #[derive(Debug, Clone, Serialize)]
 pub struct Outage {
-    /// The lower bound: from the first operation that was due and had to wait.
+    /// The lower bound: from the first operation that was due and had to wait, without the usual latency.
     pub at_least_ms: f64,
     /// The upper bound: from answer to answer; `null` if its end was not observed.
     pub at_most_ms: Option<f64>,
@@ -81,57 +81,44 @@ pub struct Outage {
     pub from_s: f64,
     /// When the last blocked operation stopped waiting.
     pub to_s: f64,
-    /// The next answer.
+    /// When service was certainly back: the next answer, or when its request was due.
     pub next_answer_s: f64,
-    /// The longest outages in intervals of the same length without a fault.
-    pub noise: Option<Noise>,
+    /// The longest outage in intervals of the same length without a fault, at most.
+    pub noise_ms: Option<f64>,
     /// Whether it is above noise.
     pub distinguishable: Option<bool>,
     /// The kind of operation that was not answered; `null` if no operation of any kind was.
     pub operation: Option<&'static str>,
 }
 
-/// The longest outages in earlier intervals without a fault.
-#[derive(Debug, Clone, Serialize)]
-pub struct Noise {
-    /// The lower bound in the last interval before the fault.
-    pub at_least_ms: f64,
-    /// The upper bound of the same.
-    pub at_most_ms: Option<f64>,
-    /// The lower bound of the longest of all.
-    pub worst_at_least_ms: f64,
-    /// The upper bound of the same.
-    pub worst_at_most_ms: Option<f64>,
-    /// The number of intervals.
-    pub times: usize,
-    /// The length of each interval.
-    pub length_s: f64,
-}
-
-/// All faults of one kind.
+/// All faults of one type that hit the same role.
 #[derive(Debug, Clone, Serialize)]
 pub struct Kind {
     /// The type of the fault, as in the scenario.
     pub kind: String,
+    /// `leader`, `follower` or `worker`, if the scenario may hit several of these with this type.
+    pub role: Option<String>,
     /// How many there were.
     pub n: usize,
-    /// The time to elect a new leader, of those that affected the leader.
+    /// The requests that each of them lost.
+    pub lost_work: OverFaults,
+    /// The upper bound of the time to elect a new leader, of those that affected the leader.
     pub elect_ms: OverFaults,
     /// For how many of them an outage is above noise.
     pub distinguishable: usize,
     /// For how many there was nothing to compare with.
     pub not_compared: usize,
     /// The lower bound of the downtime.
-    pub unavailable_at_least_ms: OverFaults,
+    pub downtime_at_least_ms: OverFaults,
     /// The upper bound of the same.
-    pub unavailable_at_most_ms: OverFaults,
-    /// The lower bound in the last comparable interval before each of them.
-    pub noise_at_least_ms: OverFaults,
+    pub downtime_at_most_ms: OverFaults,
+    /// The noise beside each downtime.
+    pub noise_ms: OverFaults,
     /// The lower bound of the longest later outage.
-    pub healing_at_least_ms: OverFaults,
+    pub later_outage_at_least_ms: OverFaults,
     /// The longest gap between two answers, with or without requests in it.
     pub longest_gap_ms: OverFaults,
-    /// The recovery time, until the first good second.
+    /// The lower bound of the time until service was as good as before.
     pub recover_ms: OverFaults,
     /// For how many of them that is undecided.
     pub recover_undecided: usize,
@@ -144,13 +131,13 @@ pub struct OverFaults {
     pub n: usize,
     /// For how many of these it did not end. They count as worse than all others.
     pub endless: usize,
-    /// The median, ms.
+    /// The median.
     pub p50: Option<f64>,
-    /// The 90th percentile, ms.
+    /// The 90th percentile, of at least 10 faults.
     pub p90: Option<f64>,
-    /// The 99th percentile, ms.
+    /// The 99th percentile, of at least 100 faults.
     pub p99: Option<f64>,
-    /// The highest value, ms.
+    /// The highest value.
     pub max: Option<f64>,
 }
 
@@ -176,10 +163,10 @@ impl Fault {
             injected_at_s: rounded(fault.injected_s),
             healed_at_s: fault.healed_s.map(rounded),
             elect_ms: most.map(rounded),
-            unavailable: Outage::of(&fault.unavailable, names),
-            healing: fault.healing.as_ref().map(|outage| Outage::of(outage, names)),
+            downtime: Outage::of(&fault.unavailable, names),
+            later_outage: fault.healing.as_ref().map(|outage| Outage::of(outage, names)),
             distinguishable: fault.is_distinguishable(),
-            unavailable_by_operation: fault
+            downtime_by_operation: fault
                 .unavailable_by_operation
                 .iter()
                 .map(|(kind, u)| (names.of(*kind), Outage::of(u, names)))
@@ -212,14 +199,7 @@ impl Outage {
             from_s: to_the_microsecond(stretch.from_s),
             to_s: to_the_microsecond(stretch.to_s),
             next_answer_s: to_the_microsecond(stretch.next_answer_s),
-            noise: unavailable.noise.map(|noise| Noise {
-                at_least_ms: rounded(noise.latest.at_least_ms()),
-                at_most_ms: noise.latest.at_most_ms().map(rounded),
-                worst_at_least_ms: rounded(noise.worst.at_least_ms()),
-                worst_at_most_ms: noise.worst.at_most_ms().map(rounded),
-                times: noise.times,
-                length_s: rounded(noise.length_s),
-            }),
+            noise_ms: unavailable.noise_ms().map(rounded),
             distinguishable: unavailable.is_distinguishable(),
             operation: unavailable.operation.map(|kind| names.of(kind)),
         }
@@ -228,16 +208,19 @@ impl Outage {
 
 impl Kind {
     pub(super) fn of(kind: &KindFigures) -> Self {
+        let (name, role) = kind.kind.split_once(':').unzip();
         Self {
-            kind: kind.kind.clone(),
+            kind: name.unwrap_or(&kind.kind).to_owned(),
+            role: role.map(str::to_owned),
+            lost_work: OverFaults::of(&kind.lost_work),
             n: kind.faults,
             elect_ms: OverFaults::of(&kind.elect),
             distinguishable: kind.distinguishable,
             not_compared: kind.unknown,
-            unavailable_at_least_ms: OverFaults::of(&kind.unavailable),
-            unavailable_at_most_ms: OverFaults::of(&kind.unavailable_at_most),
-            noise_at_least_ms: OverFaults::of(&kind.noise),
-            healing_at_least_ms: OverFaults::of(&kind.healing),
+            downtime_at_least_ms: OverFaults::of(&kind.unavailable),
+            downtime_at_most_ms: OverFaults::of(&kind.downtime_at_most),
+            noise_ms: OverFaults::of(&kind.noise),
+            later_outage_at_least_ms: OverFaults::of(&kind.healing),
             longest_gap_ms: OverFaults::of(&kind.longest_gap),
             recover_ms: OverFaults::of(&kind.recover),
             recover_undecided: kind.recover_undecided,
@@ -247,7 +230,7 @@ impl Kind {
 
 impl OverFaults {
     fn of(values: &Distribution) -> Self {
-        let quantile = |q| values.quantile(q).filter(|value| value.is_finite()).map(rounded);
+        let quantile = |q| values.supported_quantile(q).filter(|value| value.is_finite()).map(rounded);
         Self {
             n: values.count(),
             endless: values.endless(),

@@ -41,8 +41,8 @@ struct PeriodFigures {
     offered_per_s: f64,
     /// The successes that arrived.
     throughput_per_s: f64,
-    /// The share of the requests that succeeded, from 0 to 1.
-    success_rate: Option<f64>,
+    /// The share of the requests that succeeded.
+    success_rate_percent: Option<f64>,
     /// How the requests ended.
     requests: Counts,
     /// The latency of the successes.
@@ -59,8 +59,8 @@ struct StepFigures {
     offered_per_s: f64,
     /// The successes that arrived.
     throughput_per_s: f64,
-    /// The share of the requests that succeeded, from 0 to 1.
-    success_rate: Option<f64>,
+    /// The share of the requests that succeeded.
+    success_rate_percent: Option<f64>,
     /// The median latency of the successes.
     p50_ms: Option<f64>,
     /// Their 99th percentile.
@@ -94,7 +94,7 @@ impl PeriodFigures {
         Self {
             offered_per_s: rounded(period.offered),
             throughput_per_s: rounded(period.throughput),
-            success_rate: period.due.success_rate(),
+            success_rate_percent: period.due.success_rate().map(|share| 100.0 * share),
             requests: Counts::of(&period.due),
             latency_ms: Quantiles::of(&period.due.latencies),
         }
@@ -108,7 +108,7 @@ impl StepFigures {
             to_s: rounded(step.to_s),
             offered_per_s: rounded(step.offered),
             throughput_per_s: rounded(step.throughput),
-            success_rate: step.success_rate,
+            success_rate_percent: step.success_rate.map(|share| 100.0 * share),
             p50_ms: step.p50_ms.map(rounded),
             p99_ms: step.p99_ms.map(rounded),
         }

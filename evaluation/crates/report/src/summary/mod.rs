@@ -1,5 +1,4 @@
-//! `summary.json`: for scripts and CI. Fields may be added. If the meaning of a field changes, it gets a new name, and
-//! the format a new number.
+//! `summary.json`: for scripts and CI. Fields may be added. If a field changes, the format gets a new number.
 
 mod causes;
 mod faults;
@@ -17,7 +16,7 @@ use serde::Serialize;
 
 pub use self::{
     causes::{ErrorCount, MachineStalls, Wait},
-    faults::{Fault, Kind, Noise, Outage, OverFaults},
+    faults::{Fault, Kind, Outage, OverFaults},
 };
 use self::{finding::Finding, measured::AfterWarmup};
 use evaluation_analysis::{
@@ -40,7 +39,7 @@ const MAX_WAITS: usize = 20;
 /// did not exist or were not observed are `null`.
 #[derive(Serialize)]
 pub struct Summary {
-    /// The version of this format; 2.
+    /// The version of this format; 3.
     pub format: u32,
     /// The run's name.
     pub run: String,
@@ -58,7 +57,7 @@ pub struct Summary {
     pub reasons: Vec<String>,
     /// Counts, warm-up included: of all at the top, and of each operation under its name.
     pub operations: WithEach<Counts>,
-    /// Latencies of answered operations from their due time, warm-up included: of all at the top, and of each operation
+    /// Latencies of answered operations from their due time, after the warm-up: of all at the top, and of each operation
     /// under its name.
     pub latency_ms: WithEach<Quantiles>,
     /// Load generator lag, from the scheduled time to sending: of all at the top, and of each operation under its name.
@@ -83,7 +82,7 @@ pub struct Summary {
     pub started: String,
     /// How long the load lasted, s; less than was scheduled, if the run was ended early.
     pub duration_s: f64,
-    /// Requests per second, over the whole duration.
+    /// Requests per second, after the warm-up.
     pub rate_per_s: Rate,
     /// The versions of the programs.
     pub versions: Versions,
@@ -105,7 +104,7 @@ pub struct Summary {
     /// The user's own rules, the worst first; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     properties: Vec<PropertyResult>,
-    /// The figures of each flow, warm-up included; only if there are any.
+    /// The figures of each flow, after the warm-up; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     flows: Vec<crate::traffic::FlowFigures>,
     /// The phases and bytes of each request; only with HTTP templates.
@@ -139,8 +138,8 @@ struct Original {
 pub struct Rate {
     /// Operations that were due.
     pub offered: f64,
-    /// Answers that arrived before the load ended.
-    pub achieved: f64,
+    /// Successes that arrived.
+    pub throughput: f64,
 }
 
 /// Versions of the programs.
@@ -288,7 +287,12 @@ impl Summary {
             sentence: words::sentence(assessment),
             reasons: assessment.judgement.reasons.clone(),
             operations: WithEach::of(assessment, names, Counts::of),
-            latency_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.latencies)),
+            latency_ms: WithEach {
+                all: Quantiles::of(&assessment.load.all.due.latencies),
+                each: (assessment.load.by_operation.iter())
+                    .map(|(kind, period)| (names.of(*kind), Quantiles::of(&period.due.latencies)))
+                    .collect(),
+            },
             send_error_ms: WithEach::of(assessment, names, |tally| Quantiles::of(&tally.send_errors)),
             faults: Fault::all(run, &assessment.failovers),
             fault_kinds: assessment.kinds.iter().map(Kind::of).collect(),
@@ -301,8 +305,8 @@ impl Summary {
             started: run.manifest.started.clone(),
             duration_s: rounded(run.end_s()),
             rate_per_s: Rate {
-                offered: per_s(assessment.total.offered, run.end_s()),
-                achieved: per_s(assessment.load.arrived, run.end_s()),
+                offered: rounded(assessment.load.all.offered),
+                throughput: rounded(assessment.load.all.throughput),
             },
             versions: Versions { run: run.manifest.version.clone(), evaluation: env!("CARGO_PKG_VERSION") },
             system: run.scenario.cluster.system.name(),
@@ -312,7 +316,7 @@ impl Summary {
             findings: assessment.findings.iter().map(Finding::of).collect(),
             measured: AfterWarmup::of(run, assessment),
             statuses: run.statuses.clone(),
-            flows: crate::traffic::FlowFigures::all(run),
+            flows: crate::traffic::FlowFigures::after_warmup(run),
             timings: run.traffic.timings.clone(),
             warnings: crate::traffic::warnings(run),
             excused: run.excused.clone(),
@@ -389,11 +393,6 @@ impl Check {
             exercised: check.operations > 0 || violations > 0,
         }
     }
-}
-
-/// A count as a rate; 0 if no time has passed.
-fn per_s(count: u64, seconds: f64) -> f64 {
-    if seconds > 0.0 { rounded(count as f64 / seconds) } else { 0.0 }
 }
 
 /// Milliseconds to the microsecond: further digits are noise.

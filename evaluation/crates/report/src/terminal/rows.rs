@@ -3,7 +3,7 @@
 use evaluation_analysis::{
     assessment::Assessment,
     check::{CheckReport, CheckResult},
-    failover::{Elect, Failover, KindFigures, Recover, words::participle},
+    failover::{Elect, Failover, KindFigures, words::participle},
     verdict::Verdict,
 };
 use loadgen_record::{
@@ -163,11 +163,12 @@ fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     let mut kinds: Vec<&KindFigures> = assessment.kinds.iter().collect();
     kinds.sort_by(|a, b| longest(b).total_cmp(&longest(a)));
     let entries = kinds.into_iter().map(|kind| {
-        let own = assessment.failovers.iter().filter(|fault| fault.kind == kind.kind);
+        let own = assessment.failovers.iter().filter(|fault| fault.group == kind.kind);
         let (overloaded, own): (Vec<_>, Vec<_>) = own.partition(|fault| assessment.was_overloaded(fault));
         let (endless, ended): (Vec<_>, Vec<_>) =
             own.iter().map(|fault| fault.unavailable.figure_ms()).partition(|ms| ms.is_infinite());
-        let mut parts = Vec::new();
+        let worst = words::worst_impact(own.iter().copied());
+        let mut parts = Vec::from_iter(worst.map(|fault| format!("at worst {}", words::impact(fault))));
         if !ended.is_empty() {
             let is_all = endless.is_empty() && overloaded.is_empty();
             let finite = ended.into_iter().collect();
@@ -201,7 +202,7 @@ fn injection(fault: &Failover) -> String {
 }
 
 fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> String {
-    let mut parts = vec![injection(fault)];
+    let mut parts = vec![injection(fault), words::impact(fault)];
     match fault.elect {
         Elect::After { node, .. } => {
             parts.push(format!("{} elected after {}", fault.label(node), words::bounds(fault.elect_ms())));
@@ -218,9 +219,6 @@ fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> St
     });
     parts.extend(words::other_kind(fault, names));
     parts.extend(fault.later_outage().map(|outage| words::later(fault, outage, names)));
-    if fault.recover == Recover::Never {
-        parts.push("not recovered".to_owned());
-    }
     parts.join("; ")
 }
 

@@ -153,9 +153,22 @@ fn backlog(buckets: &[Bucket]) -> Option<String> {
         let rises = (between - from).min(to - between) > BACKLOG_SLOPE * elapsed_ms / 2.0;
         // By Little's law, each further request in the queue adds the gap between two requests.
         let is_beyond_noise = to - from >= gap_ms && last.quantile(0.25)? > first.quantile(0.75)?;
-        ((rises && is_beyond_noise) || (is_behind && to > BACKLOG_RISE * from))
+        let grows = (rises && is_beyond_noise) || (is_behind && to > BACKLOG_RISE * from);
+        (grows && to - from > batch_ms(buckets, column))
             .then(|| format!("the backlog grew: the {name} latency rose from {} to {}", time(from), time(to)))
     })
+}
+
+/// How far apart the batches are in which answers come, or 0 if they do not. Within a batch, latency falls as fast as time passes.
+fn batch_ms(buckets: &[Bucket], column: usize) -> f64 {
+    let points = Vec::from_iter(buckets.iter().filter_map(|one| Some((one.from_s, one.latency_ms[column]?))));
+    let falls = points.windows(2).filter(|pair| pair[0].1 - pair[1].1 > (pair[1].0 - pair[0].0) * 1e3 / 2.0);
+    let (mut highest, mut drop) = (0.0_f64, 0.0_f64);
+    for (_, ms) in &points {
+        highest = highest.max(*ms);
+        drop = drop.max(highest - ms);
+    }
+    if 2 * falls.count() >= points.len() { drop } else { 0.0 }
 }
 
 #[cfg(test)]
@@ -180,6 +193,24 @@ mod tests {
         assert!(!grows(|s| [10.0 + s; 2]));
         assert!(!grows(|s| [if s > 3.0 { 900.0 } else { 10.0 }; 2]));
         assert!(!grows(|s| [20.0 * s + (s * 7919.0) % 1000.0; 2]));
+    }
+
+    #[test]
+    fn batches_are_no_backlog_in_any_phase_unless_they_fall_behind() {
+        for (period, phase) in [0.4, 0.7, 1.3, 2.1].into_iter().flat_map(|s| (0..20).map(move |at| (s, at))) {
+            let grows = |slope: f64| {
+                let bucket = |place: u32| {
+                    let from_s = f64::from(place) * BUCKET_S;
+                    let wait_s =
+                        (period * f64::from(phase) / 20.0 - from_s).rem_euclid(period) + slope * from_s;
+                    let latency_ms = [Some(1e3 * wait_s); 3];
+                    Bucket { from_s, offered: 5, ok: 4, latency_ms, ..Bucket::default() }
+                };
+                backlog(&Vec::from_iter((0..30).map(bucket))).is_some()
+            };
+            assert!(!grows(0.0), "every {period} s, phase {phase}");
+            assert!(period > 0.5 || grows(0.4), "phase {phase}");
+        }
     }
 
     #[test]

@@ -23,9 +23,9 @@ impl Metric {
 
     /// Reads the name of a metric that was measured. It may be about a fault that a scenario defines.
     pub(crate) fn recorded(name: &str, names: OperationNames) -> Result<Self, MetricError> {
-        let mut outages =
-            name.split_once(".unavailable.").into_iter().flat_map(|(kind, _)| Self::outages(kind));
-        outages.find(|metric| metric.to_string() == name).map_or_else(|| Self::named(name, names), Ok)
+        let name = &Self::current_name(name);
+        let mut outages = name.split_once(".downtime.").into_iter().flat_map(|(kind, _)| Self::outages(kind));
+        outages.find(|metric| metric.to_string() == *name).map_or_else(|| Self::named(name, names), Ok)
     }
 
     /// The tightest limit that can be requested.
@@ -68,7 +68,7 @@ impl Limits {
     pub(crate) fn parse(text: &str, names: OperationNames) -> Result<(Metric, f64), MetricError> {
         let no_limit = || MetricError::NoLimit(text.to_owned());
         let (name, limit) = text.split_once('=').ok_or_else(no_limit)?;
-        let metric = Metric::named(&folded(name).replace(['(', ')'], ""), names)?;
+        let metric = Metric::named(&Metric::current_name(&folded(name).replace(['(', ')'], "")), names)?;
         let percent = quantity::number(limit.trim().trim_end_matches('%')).ok_or_else(no_limit)?;
         match (metric.least_limit()..=MAX_LIMIT).contains(&(percent / 100.0)) {
             true => Ok((metric, percent / 100.0)),
@@ -97,7 +97,7 @@ impl Limits {
 
     /// Whether a pass needs a decision on this metric. A coarse one only does if it was given a limit.
     pub(super) fn requires(&self, metric: &Metric) -> bool {
-        self.asked.contains_key(metric) || !self.profile.coarse.contains(metric)
+        self.asked.contains_key(&metric.of_any_role()) || !self.profile.coarse.contains(metric)
     }
 
     /// How much worse a metric may become: 0.05 is 5 %. Without a requested limit, this is at least what the machine
@@ -108,12 +108,12 @@ impl Limits {
             _ => metric.limit().unwrap_or(MIN_LIMIT),
         };
         let usual = || default.max(self.smallest.get(metric).copied().unwrap_or_default());
-        self.asked.get(metric).copied().unwrap_or_else(usual)
+        self.asked.get(&metric.of_any_role()).copied().unwrap_or_else(usual)
     }
 
     /// The same for a metric that never differs between runs of one version: without a requested limit, no change is
     /// allowed.
     pub(crate) fn of_exact(&self, metric: &Metric) -> f64 {
-        self.asked.get(metric).copied().unwrap_or_default()
+        self.asked.get(&metric.of_any_role()).copied().unwrap_or_default()
     }
 }

@@ -106,7 +106,7 @@ fn load(layers: &[Layer]) -> Group {
         }),
         latency(Metric::MedianOfAll),
         latency(Metric::Tail),
-        row(layers, "worst_unavailable_at_least", "ms", |layer| {
+        row(layers, "worst_downtime_at_least", "ms", |layer| {
             let stretches = layer.assessment.failovers.iter().map(Failover::main_stretch);
             let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
             Some(worst.map_or_else(|| Cell::new(None, "no fault".to_owned()), Cell::unavailable))
@@ -124,12 +124,15 @@ fn kind(layers: &[Layer], kind: &str) -> Group {
         layer.run.times(Time::Downtime, kind).map(|times| Cell::count(times.count() as u64))
     })];
     for (name, time) in
-        [("elect", Time::Elect), ("unavailable_at_least", Time::Downtime), ("recover", Time::Recover)]
+        [("elect", Time::Elect), ("downtime_at_least", Time::Downtime), ("recover", Time::Recover)]
     {
         rows.extend([Quantile::P50, Quantile::P99, Quantile::Max].map(|quantile| {
             row(layers, &format!("{name}_{}", quantile.name()), "ms", |layer| {
                 let (times, q) = (layer.run.times(time, kind)?, quantile.share());
-                Some(Cell::new(times.quantile(q).filter(|ms| ms.is_finite()), words::spread(times, q)))
+                Some(Cell::new(
+                    times.supported_quantile(q).filter(|ms| ms.is_finite()),
+                    words::spread(times, q),
+                ))
             })
         }));
     }
@@ -163,8 +166,8 @@ fn fault(layers: &[Layer], key: Key) -> Group {
             Some(Cell { is_comparable: false, ..Cell::new(Some(fault.injected_s), words) })
         }),
         row("elect", "ms", |fault| Some(Cell::new(fault.elect.ms(), words::elect(fault)))),
-        row("unavailable_at_least", "ms", |fault| Some(Cell::unavailable(&fault.unavailable))),
-        row("healing_at_least", "ms", |fault| fault.healing.as_ref().map(Cell::unavailable)),
+        row("downtime_at_least", "ms", |fault| Some(Cell::unavailable(&fault.unavailable))),
+        row("later_outage_at_least", "ms", |fault| fault.healing.as_ref().map(Cell::unavailable)),
         row("recover", "ms", |fault| Some(Cell::new(fault.recover.ms(), words::recover(fault)))),
         row("lost_work", "operations", |fault| Some(Cell::count(fault.lost_work))),
     ];

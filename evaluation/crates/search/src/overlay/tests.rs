@@ -43,8 +43,8 @@ fn every_figure_stands_beside_that_of_the_first_run_as_a_multiple_of_it() {
     assert_eq!(elect.cells[0].ratio, None, "the first is compared with nothing");
     assert!((elect.cells[1].ratio.unwrap() - 599.0 / 300.0).abs() < 1e-9);
     assert_eq!(elect.cells[1].ratio_words(), "×2.00");
-    assert_eq!(row(&overlay, Some(0), "unavailable_at_least").cells[0].words, "353 to 354 ms");
-    for figure in ["unavailable_at_least", "recover", "lost_work"] {
+    assert_eq!(row(&overlay, Some(0), "downtime_at_least").cells[0].words, "353 to 354 ms");
+    for figure in ["downtime_at_least", "recover", "lost_work"] {
         let row = row(&overlay, Some(0), figure);
         assert!(row.cells[0].value.unwrap() < row.cells[1].value.unwrap(), "{row:?}");
     }
@@ -54,8 +54,8 @@ fn every_figure_stands_beside_that_of_the_first_run_as_a_multiple_of_it() {
     let expected = overlay.layers[0].recording.after_warmup().count() as f64;
     assert_eq!(offered.cells[0].value, Some(expected), "warm-up is left out");
     assert_eq!(
-        values(row(&overlay, None, "worst_unavailable_at_least")),
-        values(row(&overlay, Some(0), "unavailable_at_least"))
+        values(row(&overlay, None, "worst_downtime_at_least")),
+        values(row(&overlay, Some(0), "downtime_at_least"))
     );
 }
 
@@ -69,14 +69,14 @@ fn what_was_not_seen_has_no_ratio() {
     let mut no_fault = SyntheticRun::leader_kill();
     (no_fault.events, no_fault.outages) = (vec![leader(-3.0, 2, 1)], vec![]);
     let overlay = overlay([quick(), dead.run(), no_fault.run()]);
-    let unavailable = row(&overlay, Some(0), "unavailable_at_least");
+    let unavailable = row(&overlay, Some(0), "downtime_at_least");
     assert!(unavailable.cells[1].words.starts_with("more than "), "{unavailable:?}");
     assert_eq!((unavailable.cells[2].value, unavailable.cells[2].words.as_str()), (None, "–"));
     assert_eq!(row(&overlay, Some(0), "elect").cells[1].words, "no new leader");
-    for figure in ["injected", "elect", "unavailable_at_least", "recover"] {
+    for figure in ["injected", "elect", "downtime_at_least", "recover"] {
         assert!(row(&overlay, Some(0), figure).cells.iter().all(|cell| cell.ratio.is_none()), "{figure}");
     }
-    assert_eq!(row(&overlay, None, "worst_unavailable_at_least").cells[2].words, "no fault");
+    assert_eq!(row(&overlay, None, "worst_downtime_at_least").cells[2].words, "no fault");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn overlay_csv_has_a_row_a_figure_and_run() {
 fn many_faults_are_compared_by_their_quantiles_and_single_ones_folded_up() {
     let overlay = overlay([SyntheticRun::many_kills(20).run(), SyntheticRun::many_kills(15).run()]);
     let kill = overlay.groups.iter().find(|group| group.kind.as_deref() == Some("kill")).unwrap();
-    let median = kill.rows.iter().find(|row| row.figure == "unavailable_at_least_p50").unwrap();
+    let median = kill.rows.iter().find(|row| row.figure == "downtime_at_least_p50").unwrap();
     let of_runs = overlay.layers.iter().map(|layer| layer.assessment.kinds[0].unavailable.quantile(0.5));
     assert!(median.cells.iter().map(|cell| cell.value).eq(of_runs), "{median:?}");
     assert!(median.cells[1].ratio.is_some());
@@ -280,7 +280,7 @@ fn many_faults_are_compared_by_their_quantiles_and_single_ones_folded_up() {
     let csv = overlay.csv();
     assert!(
         csv.lines()
-            .any(|line| line.starts_with(",unavailable_at_least_p99,ms,B,") && line.ends_with(",kill,pass")),
+            .any(|line| line.starts_with(",downtime_at_least_p99,ms,B,") && line.ends_with(",kill,pass")),
         "{csv}"
     );
     assert!(csv.lines().any(|line| line.starts_with("19,")), "nothing is folded up for scripts");

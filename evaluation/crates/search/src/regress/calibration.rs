@@ -186,7 +186,7 @@ mod tests {
         assert!(found(Some(path.as_path()), "6.1").is_err());
 
         // The definition of the second one has changed since.
-        let metrics = ["p99", "goodput"]
+        let metrics = ["p99", "throughput"]
             .map(|name| (name.to_owned(), Resolution { noise: 0.1, smallest_change: 0.3 }))
             .into();
         // Before a run, its build is not known.

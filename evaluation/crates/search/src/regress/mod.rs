@@ -49,7 +49,7 @@ use crate::{
 const SIDES: [&str; 2] = ["base", "head"];
 /// How often the results are examined: after as many pairs as were asked for, and after twice as many.
 const LOOKS: usize = 2;
-/// The metrics beside the median of each request: `goodput`, `answered`, `p99`, `cpu` and `memory`.
+/// The metrics beside the median of each request: `throughput`, `success_rate`, `p99`, `cpu` and `memory`.
 const COMMON_METRICS: usize = 5;
 const IF_UNDECIDED: &str = "no regression was shown. To get a decision, run more pairs with --at-most, or let \
     `evaluation regress calibrate` find the limits that this machine can resolve";
@@ -123,8 +123,8 @@ struct GateArgs {
 /// How two sets of runs are compared, and how the result is reported.
 #[derive(Debug, Args)]
 pub struct JudgingArgs {
-    /// How much worse a metric may become, for instance view.p50=10%. The minimum is 5 %, or 0.5 % for the success
-    /// rate, `answered`. Can be given several times.
+    /// How much worse a metric may become, for instance view.p50=10%. The minimum is 5 %, or 0.5 % for
+    /// `success_rate`. Can be given several times.
     #[arg(long = "limit", value_name = "METRIC=PERCENT")]
     limits: Vec<String>,
     /// A key of [vars] or [node] in which recorded runs may differ, for instance vars.tag. Can be given several times.

@@ -27,7 +27,7 @@ pub enum Metric {
     Peak,
     /// Throughput: the successes that arrived, per second.
     Goodput,
-    /// The answered part of all operations.
+    /// The share of all operations that succeeded.
     Answered,
     /// The 99th percentile of latency, all operations together.
     Tail,
@@ -45,7 +45,7 @@ pub enum Metric {
     Syncs,
     /// Bytes that nodes sent one another, for an answered operation.
     Bytes,
-    /// A quantile of a time, over all faults of this type.
+    /// A quantile of a time, over all faults of this [group](Failover::group).
     Faults(Time, Quantile, String),
     /// The median latency of all operations.
     MedianOfAll,
@@ -74,7 +74,7 @@ pub enum Time {
     LaterOutage,
     /// Until there is a new leader.
     Elect,
-    /// Until the victim has recovered.
+    /// Until service was as good as before.
     Recover,
 }
 
@@ -84,8 +84,8 @@ impl Time {
 
     fn name(self) -> &'static str {
         match self {
-            Self::Downtime => "unavailable",
-            Self::DowntimeAtMost => "unavailable_at_most",
+            Self::Downtime => "downtime",
+            Self::DowntimeAtMost => "downtime_at_most",
             Self::Noise => "noise",
             Self::LaterOutage => "later_outage",
             Self::Elect => "elect",
@@ -131,13 +131,32 @@ impl Metric {
     /// The version of the definitions, which histories and calibrations store.
     pub(crate) const DEFINITIONS: u32 = 2;
 
+    /// Today's name of a metric that a stored history, a calibration or a limit names.
+    pub(crate) fn current_name(name: &str) -> String {
+        match name {
+            "goodput" => "throughput".to_owned(),
+            "answered" => "success_rate".to_owned(),
+            _ => name.replace(".unavailable.", ".downtime."),
+        }
+    }
+
+    /// The same metric for all faults of its type, whichever role they hit. Limits are set for that one.
+    pub(crate) fn of_any_role(&self) -> Self {
+        match self {
+            Self::Faults(time, quantile, group) => {
+                Self::Faults(*time, *quantile, group.split(':').next().unwrap_or(group).to_owned())
+            }
+            other => other.clone(),
+        }
+    }
+
     /// The end of its name, its unit, and its [`limit`](Self::limit).
     fn definition(&self) -> (&'static str, &'static str, Option<f64>) {
         let usual = Some(MIN_LIMIT);
         match self {
             Self::Peak => ("peak_throughput", "/s", None),
-            Self::Goodput => ("goodput", "/s", usual),
-            Self::Answered => ("answered", "%", Some(ANSWERED_LIMIT)),
+            Self::Goodput => ("throughput", "/s", usual),
+            Self::Answered => ("success_rate", "%", Some(ANSWERED_LIMIT)),
             Self::Tail => ("p99", "ms", Some(TAIL_LIMIT)),
             Self::Median(..) => ("p50", "ms", usual),
             Self::Processor => ("cpu", "ms", usual),

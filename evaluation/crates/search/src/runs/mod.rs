@@ -80,7 +80,7 @@ impl Run {
         let leaders = run.events.iter().filter(|event| event.event == loadgen_record::EventKind::Leader);
         let without_term = leaders.filter(|event| event.term.is_none()).count();
         let times = assessment.kinds.iter().flat_map(|kind| {
-            let faults = || assessment.failovers.iter().filter(|fault| fault.kind == kind.kind);
+            let faults = || assessment.failovers.iter().filter(|fault| fault.group == kind.kind);
             Time::ALL.map(|time| {
                 ((time, kind.kind.clone()), Distribution::from_iter(faults().filter_map(|one| time.of(one))))
             })
@@ -123,7 +123,9 @@ impl Run {
     /// Its value of a metric, if it has one.
     pub fn value(&self, metric: &Metric) -> Option<f64> {
         match metric {
-            Metric::Faults(time, quantile, kind) => self.times(*time, kind)?.quantile(quantile.share()),
+            Metric::Faults(time, quantile, kind) => {
+                self.times(*time, kind)?.supported_quantile(quantile.share())
+            }
             _ => self.values.get(metric).copied(),
         }
     }

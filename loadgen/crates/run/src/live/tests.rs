@@ -110,7 +110,7 @@ fn sixty_columns_show_everything() {
     for message in [
         "leader-kill",
         "load 7 s of 20 s at 100/s",
-        "answered         4/s",
+        "throughput       4/s",
         "p50           2.0 ms",
         "p99            46 ms",
         "28 ok, 0 failed, 12 unknown, 0 shed, 3 in flight",
@@ -221,7 +221,7 @@ fn a_limit_is_given_up_when_nothing_can_save_it() {
         ("ok_ratio >= 0.99", views(&[], 18), views(&[], 19)),
         ("ok > 1790", views(&[], 9), views(&[], 10)),
         // Only known at the end.
-        ("fault[*].unavailable < 1ms", slow(0), Interval::default()),
+        ("fault[*].downtime < 1ms", slow(0), Interval::default()),
     ] {
         let scenario = scenario(&format!("{limit:?}"));
         let outlook = Outlook::of(&scenario);

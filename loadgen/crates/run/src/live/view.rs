@@ -62,7 +62,7 @@ impl Model {
         let [p50, p99] = last.latencies();
         type Row = (&'static str, String, fn(&Second) -> u64, Color);
         let rows: [Row; 3] = [
-            ("answered", format!("{}/s", last.answered), |second| second.answered, Color::Green),
+            ("throughput", format!("{}/s", last.answered), |second| second.answered, Color::Green),
             ("p50", p50, |second| second.p50.as_micros() as u64, Color::Cyan),
             ("p99", p99, |second| second.p99.as_micros() as u64, Color::Yellow),
         ];
@@ -70,7 +70,7 @@ impl Model {
             let row = Rect { y: area.y + place, height: 1, ..area }.intersection(area);
             let [label, line] =
                 Layout::horizontal([Constraint::Length(LABEL), Constraint::Min(0)]).areas(row);
-            frame.render_widget(Line::from(format!("{name:<9}{value:>11}")), label);
+            frame.render_widget(Line::from(format!("{name:<10}{value:>10}")), label);
             let drawn = self.seconds.len().min(usize::from(line.width));
             let data = self.seconds.iter().skip(self.seconds.len() - drawn).map(of);
             frame.render_widget(Sparkline::default().data(data).style(Style::new().fg(colour)), line);

@@ -26,7 +26,7 @@ target = "leader"
 heal = "8s"
 [pass]
 history = ["no_lost_ack"]
-limits = ["fault[*].unavailable <= 1s"]
+limits = ["fault[*].downtime <= 1s"]
 "#;
 
 /// The error if line `number` of the valid file is replaced with `text`.

@@ -259,7 +259,7 @@ fn quantiles_over_faults_are_read() {
     };
     let faults = |figure, quantile| Metric::Faults { figure, quantile };
     for (text, metric, value) in [
-        ("fault[*].unavailable.p50 <= 25ms", faults(FailoverFigure::Unavailable, 0.5), 25.0),
+        ("fault[*].downtime.p50 <= 25ms", faults(FailoverFigure::Unavailable, 0.5), 25.0),
         ("fault[*].elect.p99 <= 1s", faults(FailoverFigure::Elect, 0.99), 1000.0),
         ("fault[*].lost_work.max <= 7", faults(FailoverFigure::LostWork, 1.0), 7.0),
     ] {

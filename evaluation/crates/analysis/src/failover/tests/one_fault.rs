@@ -48,7 +48,7 @@ fn the_four_figures_of_a_leaders_death() {
     // Healed at 14.0 and good from the next step on: 9.995 + 4.1.
     close(f.settled_s.unwrap(), 14.095);
     let b = f.baseline.unwrap();
-    close(b.goodput, 100.0);
+    close(b.throughput, 100.0);
     close(b.p99_ms, 2.0);
 }
 

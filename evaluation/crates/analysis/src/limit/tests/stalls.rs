@@ -73,12 +73,12 @@ fn a_slow_disk_of_a_node_fails_beside_stalls() {
 fn an_injected_fault_fails_beside_stalls() {
     let mut run = plan_with_fault(&[vec![(10.0, 11.8)], regular()].concat()).run();
     stall(&mut run, SyncMs, &regular());
-    assert_eq!(judged(run.clone(), "fault[*].unavailable <= 1s"), ["fail", "fail"]);
+    assert_eq!(judged(run.clone(), "fault[*].downtime <= 1s"), ["fail", "fail"]);
     assert_eq!(judged(run, P99), ["fail", "fail"]);
     // The same outage, if the machine stood still.
     let mut run = plan_with_fault(&[(10.0, 11.8)]).run();
     stall(&mut run, TimerLateMs, &[(10.1, 11.8)]);
-    assert_eq!(judged(run.clone(), "fault[*].unavailable <= 1s"), ["inconclusive", "pass"]);
+    assert_eq!(judged(run.clone(), "fault[*].downtime <= 1s"), ["inconclusive", "pass"]);
     assert_eq!(judged(run, "distinguishable == 0"), ["inconclusive", "pass"]);
 }
 
@@ -168,7 +168,7 @@ fn frequent_stalls_do_not_excuse_operations_that_had_time_between_them() {
 
 #[test]
 fn stalls_do_not_shorten_an_outage_that_they_did_not_cause() {
-    let limit = "fault[*].unavailable <= 1300ms";
+    let limit = "fault[*].downtime <= 1300ms";
     let mut run = plan_with_fault(&[(10.0, 11.5)]).run();
     stall(&mut run, SyncMs, &flickering(0.2));
     assert_eq!(judged(run, limit), ["fail", "fail"]);

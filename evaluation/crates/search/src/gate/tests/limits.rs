@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_version_that_answers_less_regresses_however_fast_it_is() {
-    // 4 % of all operations fail: too few for the limit of goodput.
+    // 4 % of all operations fail: too few for the limit of throughput.
     let pairs = pairs(12, |_, is_head| {
         let answered = if is_head { 96.0 } else { 100.0 };
         vec![(Metric::Goodput, answered), (Metric::Answered, answered)]
@@ -83,7 +83,7 @@ fn limits_are_read_and_those_that_cannot_be_seen_refused() {
     }
     let unknown = parse("speed=10%").unwrap_err().to_string();
     assert!(
-        unknown.starts_with("unknown metric \"speed\"; expected one of goodput, answered, p99"),
+        unknown.starts_with("unknown metric \"speed\"; expected one of throughput, success_rate, p99"),
         "{unknown}"
     );
     let smallest = BTreeMap::from([(SEAL, 0.14)]);

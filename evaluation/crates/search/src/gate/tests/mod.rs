@@ -113,7 +113,7 @@ fn an_outage_that_lasts_half_as_long_again_is_found_and_chance_is_not() {
     let decision = decided(&kills(&mut noise, 1.5));
     let row = decision.rows.iter().find(|row| row.metric == Metric::outages("kill")[0]).unwrap();
     assert_eq!((decision.verdict, row.finding), (Verdict::Fail, Finding::Regressed), "{row:?}");
-    assert!(decision.reasons[0].starts_with("kill.unavailable.p50 is worse by +"), "{:?}", decision.reasons);
+    assert!(decision.reasons[0].starts_with("kill.downtime.p50 is worse by +"), "{:?}", decision.reasons);
     let few = decided(&kills(&mut noise, 1.0)[..4]);
     assert!(few.reasons.iter().any(|why| why.contains("outages are not compared")), "{:?}", few.reasons);
 }

@@ -1,0 +1,102 @@
+//! The impact of a fault: the requests that it failed, and until when requests suffered. Pure.
+
+use std::collections::BTreeMap;
+
+use loadgen_record::{read::Operation, statistics::milliseconds, table::Rows};
+use loadgen_scenario::OperationId;
+
+use super::{
+    recovery::SLOWER,
+    service::{Baseline, SECOND_S, Service},
+};
+
+/// Slow requests belong to a fault as long as they are this share of all.
+const SLOW_SHARE: f64 = 0.1;
+/// Losses belong to a fault if chance explains them this rarely. An upper bound is wrong as rarely.
+const RARELY: f64 = 1e-3;
+
+/// The earliest and the latest time at which something ended, s. The latest is infinite if no further request shows it.
+pub(super) type End = (f64, f64);
+
+/// The requests that a fault may have hit: those that were in flight when it was requested, and those due afterwards.
+pub(super) struct Exposed<'a> {
+    service: &'a Service<'a>,
+    asked_s: f64,
+    /// When the observation ends.
+    to_s: f64,
+}
+
+impl<'a> Exposed<'a> {
+    pub(super) fn new(service: &'a Service<'a>, asked_s: f64, to_s: f64) -> Self {
+        Self { service, asked_s, to_s }
+    }
+
+    /// Those that were not answered in time, in the order in which they were due.
+    pub(super) fn lost(&self) -> impl Iterator<Item = Operation> {
+        let lost = self.service.lost.rows();
+        let lost = lost.due_between(self.asked_s - self.service.longest_wait_s, self.to_s.max(self.asked_s));
+        lost.iter().filter(|one| self.service.end_of(one) >= self.asked_s)
+    }
+
+    pub(super) fn lost_by_operation(&self) -> BTreeMap<OperationId, u64> {
+        let mut counts = BTreeMap::new();
+        self.lost().for_each(|one| *counts.entry(one.kind).or_default() += 1);
+        counts
+    }
+
+    /// When requests stopped being lost more often than `before`, however few of them were.
+    ///
+    /// That is a change point: the end of the prefix whose losses are least likely by chance. The search then repeats
+    /// from there, since a small relapse would drown in a large outage.
+    pub(super) fn end_of_losses(&self, before: &Baseline) -> Option<End> {
+        let (all, usual) = (self.service.operations, self.service.loss_rate(before));
+        let lost = Vec::from_iter(self.lost().map(|one| one.due_s()));
+        let (mut rest, mut first) = (&lost[..], all.due_before(lost.first()?.min(self.asked_s)));
+        let mut end = None;
+        loop {
+            let prefixes = rest.iter().zip(1..).map(|(due_s, count): (_, usize)| {
+                let of = all.due_before(due_s.next_up()).saturating_sub(first).max(count);
+                (surprise(count as f64 / of as f64, usual) * of as f64, count, of)
+            });
+            let Some((_, count, of)) =
+                prefixes.filter(|prefix| prefix.0 > -RARELY.ln()).max_by(|a, b| a.0.total_cmp(&b.0))
+            else {
+                return end;
+            };
+            // Good requests before a relapse say nothing about its density.
+            let dense = all.due_between(rest[count / 2], rest[count - 1].next_up()).len();
+            end = Some(after(all, rest[count - 1], (count - count / 2) as f64 / dense as f64));
+            (rest, first) = (&rest[count..], first + of);
+        }
+    }
+
+    /// When requests stopped being slow, if the second from `bad_s` on was the last one that was not as good as `before`.
+    pub(super) fn end_of_slowness(&self, before: &Baseline, bad_s: f64) -> Option<End> {
+        let (all, usual) = (self.service.operations, self.service.usual(before));
+        let (mut slow, mut best, mut end) = (0.0, 0.0, None);
+        let requests = all.due_between(bad_s, (bad_s + SECOND_S).min(self.to_s).max(bad_s)).iter();
+        let answered = requests.filter_map(|one| Some((one, milliseconds(one.latency_ns()?))));
+        for ((one, ms), count) in answered.zip((1..).map(f64::from)) {
+            slow += f64::from(usual.quantile_ms(one.kind, 0.99).is_some_and(|p99_ms| ms > SLOWER * p99_ms));
+            if slow - SLOW_SHARE * count > best {
+                best = slow - SLOW_SHARE * count;
+                end = Some((one.due_s(), slow / count));
+            }
+        }
+        end.map(|(last_s, share)| after(all, last_s, share))
+    }
+}
+
+/// The end of a time in which this share of the requests suffered, the last of them at `last_s`. The next ones may have
+/// been spared by chance.
+fn after(all: Rows<'_, Operation>, last_s: f64, share: f64) -> End {
+    let spared = (RARELY.ln() / (1.0 - share.min(1.0)).ln()) as usize;
+    let next = all.get(all.due_before(last_s.next_up()).saturating_add(spared));
+    (last_s, next.map_or(f64::INFINITY, |one| one.due_s()))
+}
+
+/// The log-likelihood ratio for each request that their share of losses has risen: the Kullback-Leibler divergence.
+fn surprise(share: f64, usual: f64) -> f64 {
+    let term = |p: f64, q: f64| if p > 0.0 { p * (p / q).ln() } else { 0.0 };
+    if share > usual { term(share, usual) + term(1.0 - share, 1.0 - usual) } else { 0.0 }
+}
