@@ -35,7 +35,7 @@ FAILS_EVERY, SLOW_EVERY = 10, 20
 WRK_REPORT = """
 done = function(summary, latency)
     local ok = summary.requests - summary.errors.status
-    io.stderr:write(string.format('{"goodput": %f, "answered": %f, "p50": %f, "p99": %f}',
+    io.stderr:write(string.format('{"throughput": %f, "success_rate": %f, "p50": %f, "p99": %f}',
         ok / summary.duration * 1e6, ok / summary.requests * 100, latency:percentile(50) / 1e3, latency:percentile(99) / 1e3))
 end
 """
@@ -173,19 +173,19 @@ def measure(evaluation: list[str], folder: Path) -> list[Row]:
         heal = "{PAUSE_MS}ms"
     """
     [fault] = read_table(run_veil(evaluation, folder, "/", pause) / "failover.csv")
-    downtime = [float(fault[f"unavailable_at_{bound}_ms"]) for bound in ("least", "most")]
+    downtime = [float(fault[f"downtime_at_{bound}_ms"]) for bound in ("least", "most")]
 
     def both(name: str, veil: dict[str, float], wrk: dict[str, float]) -> tuple[list[float], float]:
         return [veil[name]], wrk[name]
 
     return [
-        Row(f"throughput of a queue, {CLIENTS} clients", "/s", CAPACITY, *both("goodput", queue, queue_wrk)),
+        Row(f"throughput of a queue, {CLIENTS} clients", "/s", CAPACITY, *both("throughput", queue, queue_wrk)),
         Row("its median latency, by Little's law", " ms", 1e3 * CLIENTS / CAPACITY, *both("p50", queue, queue_wrk)),
         Row(
             "success rate, with every tenth request failing",
             " %",
             100 - 100 / FAILS_EVERY,
-            *both("answered", mixed, mixed_wrk),
+            *both("success_rate", mixed, mixed_wrk),
         ),
         Row("median latency", " ms", USUAL_MS, *both("p50", mixed, mixed_wrk)),
         Row("p99 latency, with every twentieth request slow", " ms", SLOW_MS, *both("p99", mixed, mixed_wrk)),

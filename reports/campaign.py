@@ -27,16 +27,16 @@ ROOT = Path(__file__).resolve().parent.parent
 EVALUATION = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--"]
 
 # The figures that each scenario is run for, as experiment.csv names them.
-PAUSE, KILL, CUT = ([f"{fault}.unavailable.{q}" for q in ("p50", "p99")] for fault in ("pause", "kill", "ignore"))
+PAUSE, KILL, CUT = ([f"{fault}.downtime.{q}" for q in ("p50", "p99")] for fault in ("pause", "kill", "ignore"))
 SCENARIOS = {
     "failover": PAUSE + KILL,
     "etcd-defaults": PAUSE + KILL,
     "cut": CUT,
     "distance": ["discover.p50", "grant.p50", *PAUSE],
-    "throughput": ["goodput", "p99", "cpu", "generator cpu"],
-    "throughput-puts": ["goodput", "p99", "cpu", "generator cpu"],
-    "sustained": ["goodput", "last minute", "p99", "cpu", "node RSS"],
-    "sustained-puts": ["goodput", "last minute", "p99", "cpu", "node RSS"],
+    "throughput": ["throughput", "p99", "cpu", "generator cpu"],
+    "throughput-puts": ["throughput", "p99", "cpu", "generator cpu"],
+    "sustained": ["throughput", "last minute", "p99", "cpu", "node RSS"],
+    "sustained-puts": ["throughput", "last minute", "p99", "cpu", "node RSS"],
 }
 PLOTS = "figures/experiment-ecdf*.png"
 # What reports/reference keeps of a run directory; the rest is large.
@@ -85,7 +85,7 @@ def keep(folder: Path, to: Path, patterns: tuple[str, ...]) -> None:
         shutil.copyfile(path, copy)
 
 
-def generator_cpu(folder: Path, goodput: float) -> float:
+def generator_cpu(folder: Path, throughput: float) -> float:
     """The CPU time in ms that the load generator of a run needs for an operation."""
     manifest = json.loads((folder / "run.json").read_text())
     # The seconds after the first, which is the warm-up.
@@ -94,10 +94,10 @@ def generator_cpu(folder: Path, goodput: float) -> float:
     nodes = [one for one in rows(folder / "nodes.csv") if 1.5 < float(one["at_s"]) < manifest["load_s"] + 0.1]
     percent: float = mean(whole) * manifest["machine"]["cores"]
     percent -= mean(float(one["cpu_percent"]) for one in nodes) * len(manifest["nodes"])
-    return 10 * percent / goodput
+    return 10 * percent / throughput
 
 
-def last_minute(folder: Path, _goodput: float) -> float:
+def last_minute(folder: Path, _throughput: float) -> float:
     """The throughput in the last minute of a run, in percent of that in the first."""
     end_s = json.loads((folder / "run.json").read_text())["load_s"]
     series = [(float(row["from_s"]), float(row["ok"])) for row in rows(folder / "timeseries.csv")]
@@ -105,7 +105,7 @@ def last_minute(folder: Path, _goodput: float) -> float:
     return 100 * last / first
 
 
-def memory(folder: Path, _goodput: float) -> float:
+def memory(folder: Path, _throughput: float) -> float:
     """The most memory that one node of a run has used, in MB."""
     return max(int(row["memory_bytes"]) for row in rows(folder / "nodes.csv")) / 1e6
 
@@ -119,7 +119,7 @@ def derive(figure: str, experiment: Path) -> dict[str, str]:
     of_run, unit = DERIVED[figure]
     values: dict[str, list[float]] = defaultdict(list)
     for row in rows(experiment / "runs.csv"):
-        if row["figure"] == "goodput":
+        if row["figure"] == "throughput":
             values[row["combination"]].append(of_run(experiment / "runs" / row["run"], float(row["value"])))
     return {combination: f"{number(mean(all_runs))} {unit}" for combination, all_runs in values.items()}
 
