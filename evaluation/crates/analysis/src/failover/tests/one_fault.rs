@@ -251,3 +251,12 @@ fn what_is_compared_with_is_what_the_fault_has_not_touched() {
     // It ends when the fault was asked for.
     close(f.baseline.unwrap().to_s, 9.998);
 }
+
+#[test]
+fn a_leader_that_a_poll_has_found_may_have_led_since_the_poll_before() {
+    let polled = Event { invoked_s: 5.003, ..leader(5.1, 2, 2) };
+    let events = vec![leader(-1.0, 1, 1), fault_event(EventKind::Fault, 0, 1, 5.0), polled];
+    let (least, most) = analyse(&run(10, events, |due| Some(due + 2)))[0].elect_ms().unwrap();
+    close(least, 3.0);
+    close(most, 102.0);
+}
