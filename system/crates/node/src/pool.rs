@@ -16,6 +16,8 @@ use veil_env::{executor, priority};
 
 /// The weight of a new duration in the moving average.
 const WEIGHT: f32 = 0.1;
+/// An average that has had no new value for this long says nothing of the present.
+const STALE: Duration = Duration::from_secs(5);
 
 /// Does a task, and returns what reports the result.
 type Job = Box<dyn FnOnce() -> Report + Send>;
@@ -51,9 +53,9 @@ struct Gauges {
     service_time: MovingAverage,
 }
 
-/// A moving average of durations, in milliseconds. Zero before the first one.
+/// A moving average of durations, in milliseconds, and when the last one ended.
 #[derive(Debug, Default)]
-struct MovingAverage(Mutex<f32>);
+struct MovingAverage(Mutex<Option<(f32, Instant)>>);
 
 /// The thread pool. Its threads end when it is dropped.
 #[derive(Debug)]
@@ -169,14 +171,16 @@ impl Drop for Active {
 }
 
 impl MovingAverage {
+    /// Zero before the first one.
     fn ms(&self) -> f32 {
-        *self.0.lock()
+        self.0.lock().map_or(0.0, |(ms, _)| ms)
     }
 
     fn note(&self, took: Duration) {
         let took_ms = took.as_secs_f32() * 1_000.0;
         let mut average = self.0.lock();
-        *average = if *average == 0.0 { took_ms } else { *average + WEIGHT * (took_ms - *average) };
+        let recent = average.filter(|(_, at)| at.elapsed() < took + STALE);
+        *average = Some((recent.map_or(took_ms, |(ms, _)| ms + WEIGHT * (took_ms - ms)), Instant::now()));
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! To add a policy, implement [`Policy`], and add it to [`PolicyName`].
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use veil_types::NodeId;
 
@@ -82,7 +84,7 @@ impl PolicyName {
     /// The policy itself.
     pub fn policy(self) -> Box<dyn Policy> {
         match self {
-            Self::Health => Box::new(Health),
+            Self::Health => Box::new(Health::default()),
             Self::LeastLoaded => Box::new(LeastLoaded),
             Self::TwoChoices => Box::new(TwoChoices),
             Self::RoundRobin => Box::new(RoundRobin::default()),
@@ -127,7 +129,14 @@ impl Policy for CpuLoadAverage {
 /// with age, the average of all nodes gradually replaces them. And every task since the measurement worsens the score
 /// of its node by the average duration of a seal on all nodes. The duration on the node itself includes the time in the
 /// queue, so with it, the other nodes would get too many tasks.
-struct Health;
+#[derive(Default)]
+struct Health {
+    /// How many tasks went to others since each node got one.
+    passed: BTreeMap<NodeId, u32>,
+}
+
+/// Only a task measures a node's latency, so an idle node gets one after this many, however slow it was.
+const MAX_PASSED: u32 = 128;
 
 impl Policy for Health {
     fn choose(&mut self, candidates: &[Candidate], _random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
@@ -136,10 +145,18 @@ impl Policy for Health {
         };
         let (score, latency) =
             (average(|candidate| candidate.sample.score()), average(|candidate| candidate.sample.latency()));
-        lowest(candidates, |candidate| {
+        let passed = |one: &Candidate| self.passed.get(&one.node).copied().unwrap_or(0);
+        let forgotten = candidates.iter().find(|one| one.tasks() == 0.0 && passed(one) >= MAX_PASSED);
+        let best = lowest(candidates, |candidate| {
             let Candidate { sample, trust, assigned, .. } = *candidate;
             sample.score() * trust + score * (1.0 - trust) + latency * sample.each_thread(assigned)
-        })
+        });
+        let chosen = forgotten.map(|one| one.node).or(best)?;
+        for Candidate { node, .. } in candidates {
+            let passed = self.passed.entry(*node).or_default();
+            *passed = if *node == chosen { 0 } else { passed.saturating_add(1) };
+        }
+        Some(chosen)
     }
 }
 

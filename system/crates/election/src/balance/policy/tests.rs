@@ -76,3 +76,11 @@ fn the_processor_alone_decides_by_cpu_load_average() {
     (nodes[1].cpu_average, nodes[2].sample.workers) = (10.0, 4);
     assert_eq!(chosen(PolicyName::CpuLoadAverage, &nodes, 1), [3]);
 }
+
+#[test]
+fn an_idle_node_that_was_slow_is_tried_again_now_and_then() {
+    let mut nodes = with_tasks(&[0, 0, 1]);
+    nodes[1].sample.latency_ms = 500.0;
+    let all = chosen(PolicyName::Health, &nodes, 1_000);
+    assert_eq!([1, 2, 3].map(|node| all.iter().filter(|one| **one == node).count()), [993, 7, 0]);
+}
