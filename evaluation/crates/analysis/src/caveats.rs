@@ -1,16 +1,9 @@
 //! Where the way in which a run was made may distort its figures or its verdict.
 
 use loadgen_judge::{excuses, search::exits_to_control};
-use loadgen_record::{
-    DIRECT, PROXIED, PROXIED_TO_HOSTS, PROXIED_UNFILTERED, limit::was_overloaded, read::RunDirectory,
-};
-use loadgen_scenario::{
-    Driver, Scenario,
-    fault::{Capability, ProcessState},
-};
+use loadgen_record::{DIRECT, limit::was_overloaded, read::RunDirectory};
+use loadgen_scenario::{Driver, Scenario, fault::Capability};
 
-const KILL_BEHIND_PROXY: &str = "the link proxy accepts connections for a killed node, so the others notice its death late, and \
-                                 downtime may be longer than without network faults";
 const POWER_CUT_CLOSES: &str = "a power cut may close the connections of these nodes, which a real one leaves half open; \
                                 node.network = \"isolated\" prevents that";
 const BUSY_MACHINE: &str = "this machine had no CPU time left, and this run cannot tell whether the system or other programs used it; \
@@ -35,25 +28,14 @@ pub fn of(run: &RunDirectory) -> impl Iterator<Item = String> {
 fn of_driver(scenario: &Scenario, driver: &str, links: Option<&str>) -> Option<&'static str> {
     let cluster = &scenario.cluster;
     let mut kinds = scenario.faults.iter().filter(|fault| fault.target.is_nodes()).map(|fault| &fault.kind);
-    match links? {
-        DIRECT if driver == Driver::Process.name() && !cluster.is_isolated() => {
-            kinds.any(|kind| kind.capability() == Capability::Power).then_some(POWER_CUT_CLOSES)
-        }
-        PROXIED | PROXIED_TO_HOSTS | PROXIED_UNFILTERED if cluster.nodes > 1 && cluster.names_leader() => {
-            kinds
-                .any(|kind| {
-                    kind.process_state() == ProcessState::Killed && kind.capability() != Capability::Power
-                })
-                .then_some(KILL_BEHIND_PROXY)
-        }
-        _ => None,
-    }
+    let is_direct = links? == DIRECT && driver == Driver::Process.name() && !cluster.is_isolated();
+    (is_direct && kinds.any(|kind| kind.capability() == Capability::Power)).then_some(POWER_CUT_CLOSES)
 }
 
 #[cfg(test)]
 mod tests {
     use evaluation_synthetic::SyntheticRun;
-    use loadgen_record::{MachineMetric, MachineSample, excused::Excused};
+    use loadgen_record::{MachineMetric, MachineSample, PROXIED, excused::Excused};
 
     use super::*;
 
@@ -61,9 +43,6 @@ mod tests {
     fn a_run_says_which_fault_its_driver_only_imitates() {
         for (driver, links, fault, expected) in [
             ("process", DIRECT, "kill", None),
-            ("process", PROXIED, "kill", Some(KILL_BEHIND_PROXY)),
-            ("docker", PROXIED_UNFILTERED, "kill", Some(KILL_BEHIND_PROXY)),
-            ("hosts", PROXIED_TO_HOSTS, "kill", Some(KILL_BEHIND_PROXY)),
             ("process", PROXIED, "pause", None),
             ("process", PROXIED, "power_cut", None),
             ("process", DIRECT, "power_cut", Some(POWER_CUT_CLOSES)),

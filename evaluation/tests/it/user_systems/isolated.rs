@@ -34,6 +34,15 @@ fn nodes_with_the_same_port_find_each_other_by_name_and_are_partitioned() {
 }
 
 #[test]
+fn a_network_fault_isolates_the_nodes_unless_the_scenario_says_otherwise() {
+    let Some(project) = Project::with(STORE).filter(|_| has_namespaces()) else { return };
+    let run = project.run(&["--fault", "partition:n2@1s+1s"]);
+    run.is_consistent("no element is lost");
+    let scenario = fs::read_to_string(run.folder.join("scenario.toml")).unwrap();
+    assert!(scenario.contains("network = \"isolated\""), "{scenario}");
+}
+
+#[test]
 fn a_daemon_ends_when_the_run_and_its_supervisors_are_killed() {
     let daemon = STORE.replace("command = [\n", "command = [\n'setsid', '--fork',");
     let Some(project) = isolated(&daemon) else { return };

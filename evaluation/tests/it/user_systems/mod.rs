@@ -270,6 +270,7 @@ fn faults_of_processes_and_links_reach_every_process_of_a_node() {
         "client.status=true",
         "--set",
         "load.timeout=5s",
+        "--set=node.network=shared",
     ];
     options.extend(faults.into_iter().flat_map(|fault| ["--fault", fault]));
     let run = project.run(&options);
@@ -294,7 +295,10 @@ fn a_cut_that_the_nodes_bypass_or_never_use_is_no_pass() {
         (unconnected, "touched nothing: no traffic on its links"),
     ] {
         let Some(project) = Project::with(&scenario) else { return };
-        project.run(&["--fault", "partition:n2@1s+1s"]).exits(3).shows("reasons", reason);
+        project
+            .run(&["--fault", "partition:n2@1s+1s", "--set=node.network=shared"])
+            .exits(3)
+            .shows("reasons", reason);
     }
 }
 

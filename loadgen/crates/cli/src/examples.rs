@@ -135,7 +135,7 @@ pub fn init(InitArgs { name, folder, scenario, origin, workflow }: &InitArgs) ->
 }
 
 /// Whether nodes can be isolated on this machine. If not, says why.
-fn can_isolate() -> anyhow::Result<bool> {
+pub(crate) fn can_isolate() -> anyhow::Result<bool> {
     let program = std::env::current_exe().context("cannot find this executable")?;
     let checked = super::runtime()?.block_on(isolated::check(&program));
     if let Err(why) = &checked {

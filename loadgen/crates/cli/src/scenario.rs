@@ -3,10 +3,11 @@
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use clap::Args;
+use loadgen_cluster::LinkNeeds;
 use loadgen_console as console;
 use loadgen_scenario::{
-    Arrival, Driver, Edit, Experiment, HuntSettings, Load, Origin, Scenario, ScenarioChange, ScenarioError,
-    ScenarioText, Stage, client::OperationNames, secrets::Secrets,
+    Arrival, Combination, Driver, Edit, Experiment, HuntSettings, Load, Origin, Scenario, ScenarioChange,
+    ScenarioError, ScenarioText, Stage, client::OperationNames, secrets::Secrets,
 };
 use toml::{Table, Value};
 use veil_types::text::folded;
@@ -17,6 +18,8 @@ use super::{
 };
 
 const HEADING: &str = "Change the scenario";
+
+const NETWORK: &str = "node.network";
 
 /// A scenario, and options that change it. They take precedence over the file, and the file over the defaults.
 #[derive(Debug, Clone, Args)]
@@ -190,7 +193,24 @@ impl ScenarioArgs {
     }
 
     fn experiment_of(&self, text: &ScenarioText) -> Result<Experiment, ScenarioError> {
-        self.experiment_with(text, &self.all_changes(text)?)
+        let mut changes = self.all_changes(text)?;
+        // Only isolation keeps traffic from bypassing a network fault.
+        let needs_it = |Combination { scenario, .. }: &Combination| {
+            let cluster = &scenario.cluster;
+            cluster.has_commands_on_shared_network()
+                && !cluster.is_running()
+                && scenario.link_needs(|_| true) > LinkNeeds::None
+        };
+        let all = text.experiment(&changes)?.combinations;
+        if all.iter().any(needs_it)
+            && all.iter().all(|one| one.scenario.cluster.has_commands_on_shared_network())
+            && !text.sets(NETWORK, &changes)?
+            && crate::examples::can_isolate().unwrap_or(false)
+        {
+            let (option, key) = ("a network fault".to_owned(), NETWORK.to_owned());
+            changes.push(ScenarioChange { option, key, edit: Edit::Set("isolated".into()) });
+        }
+        self.experiment_with(text, &changes)
     }
 
     fn all_changes(&self, text: &ScenarioText) -> Result<Vec<ScenarioChange>, ScenarioError> {

@@ -1,6 +1,6 @@
 //! Follows the leader of the user's system, by asking each node for its `status`.
 
-use std::{future::ready, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{NodeState, NodeStates};
@@ -8,6 +8,7 @@ use loadgen_scenario::{UserSystem, node::Address, workload::Answer};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{
+    sync::watch,
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
@@ -17,12 +18,16 @@ use super::{Op, SystemClient, log_of, note, shown};
 
 /// The pause between questions to a node.
 const PAUSE: Duration = Duration::from_millis(100);
+/// After a sign of trouble, the pause is a tenth of the time since then, and at least this.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(2);
 /// A node counts as silent while its answer takes this much longer than its last one.
 const OVERDUE: Duration = Duration::from_secs(1);
 
 /// What the nodes say about their leader. Dropping it ends the questions.
 pub struct Leaders {
     claims: Arc<Mutex<Claims>>,
+    /// The last sign of trouble.
+    trouble: watch::Sender<Option<Instant>>,
     _asking: JoinSet<()>,
 }
 
@@ -34,6 +39,10 @@ struct Claims {
     nodes: Vec<((u64, Option<NodeId>), bool)>,
     /// Whether any node has reported a term.
     has_terms: bool,
+    /// For each node, when the last question was sent that it answered without naming itself.
+    denied: BTreeMap<NodeId, Instant>,
+    /// For each leader, that time when it was first named, and when that was.
+    elected: BTreeMap<NodeId, (Option<Instant>, Instant)>,
 }
 
 impl Claims {
@@ -50,6 +59,7 @@ impl Claims {
         self.nodes[node] = ((term, leader), true);
         if leader.is_some() && (term > self.latest.0 || self.latest.1.is_none()) {
             self.latest = (term, leader);
+            self.elected.extend(leader.map(|id| (id, (self.denied.get(&id).copied(), Instant::now()))));
         }
     }
 }
@@ -61,10 +71,26 @@ impl Leaders {
         let (claims, mut asking) =
             (Arc::new(Mutex::new(Claims { nodes, ..Claims::default() })), JoinSet::new());
         let services = system.node.source.services().to_vec();
+        let trouble = watch::Sender::new(None);
         for node in 0..client.nodes() {
-            asking.spawn(ask(client.clone(), node, services.clone(), claims.clone()));
+            asking.spawn(ask(client.clone(), node, services.clone(), claims.clone(), trouble.subscribe()));
         }
-        Self { claims, _asking: asking }
+        Self { claims, trouble, _asking: asking }
+    }
+
+    /// The index of the node that requests go to: the leader, or another one while that does not answer.
+    pub fn destination(&self) -> Option<usize> {
+        let leader = self.leader();
+        let claims = self.claims.lock();
+        let mut nodes = leader.into_iter().chain(0..claims.nodes.len());
+        nodes.find(|node| claims.nodes[*node].1).or(leader)
+    }
+
+    /// Says that a request has failed. Lasting errors must not cause lasting haste.
+    pub fn suspect(&self) {
+        if self.trouble.borrow().is_none_or(|since| since.elapsed() > 10 * PAUSE) {
+            self.hurry();
+        }
     }
 
     /// The index of the leader of the highest term.
@@ -76,6 +102,14 @@ impl Leaders {
 impl NodeStates for Leaders {
     fn has_terms(&self) -> bool {
         self.claims.lock().has_terms
+    }
+
+    fn elected(&self, node: NodeId) -> Option<(Option<Instant>, Instant)> {
+        self.claims.lock().elected.get(&node).copied()
+    }
+
+    fn hurry(&self) {
+        self.trouble.send_replace(Some(Instant::now()));
     }
 
     fn state(&self, node: NodeId) -> BoxFuture<'_, Option<NodeState>> {
@@ -91,7 +125,13 @@ impl NodeStates for Leaders {
     }
 }
 
-async fn ask(client: Arc<SystemClient>, node: usize, services: Vec<String>, claims: Arc<Mutex<Claims>>) {
+async fn ask(
+    client: Arc<SystemClient>,
+    node: usize,
+    services: Vec<String>,
+    claims: Arc<Mutex<Claims>>,
+    mut trouble: watch::Receiver<Option<Instant>>,
+) {
     let status = Op::plain("status");
     let mut last_error = None;
     let mut latency = Duration::ZERO;
@@ -117,7 +157,11 @@ async fn ask(client: Arc<SystemClient>, node: usize, services: Vec<String>, clai
         let leader = leader.and_then(|leader| identify(leader, node, &client.addresses, &services));
         match (answered.answer, leader) {
             (Answer::Ok, Some(leader)) if term.is_null() || term.is_u64() => {
-                claims.lock().note(node, leader.map(|index| index as NodeId + 1), term.as_u64());
+                let mut claims = claims.lock();
+                if leader != Some(node) {
+                    claims.denied.insert(node as NodeId + 1, sent);
+                }
+                claims.note(node, leader.map(|index| index as NodeId + 1), term.as_u64());
             }
             (Answer::Ok, _) => {
                 client.defect.report(format!(
@@ -135,7 +179,11 @@ async fn ask(client: Arc<SystemClient>, node: usize, services: Vec<String>, clai
             }
         }
         last_error = answered.error;
-        sleep(PAUSE).await;
+        let since = trouble.borrow_and_update().map_or(Duration::MAX, |since| since.elapsed());
+        tokio::select! {
+            () = sleep((since / 10).clamp(SHORTEST_PAUSE, PAUSE)) => {}
+            Ok(()) = trouble.changed() => {}
+        }
     }
 }
 

@@ -187,6 +187,15 @@ pub trait NodeStates: Send + Sync {
     fn has_terms(&self) -> bool {
         true
     }
+
+    /// If states are remembered answers: the last time at which this node certainly did not lead, and when it was first
+    /// named as the leader after that.
+    fn elected(&self, _: NodeId) -> Option<(Option<tokio::time::Instant>, tokio::time::Instant)> {
+        None
+    }
+
+    /// Says that the leader may change now.
+    fn hurry(&self) {}
 }
 
 /// A cluster that a run has started.

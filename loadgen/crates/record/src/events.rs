@@ -23,7 +23,8 @@ pub enum EventKind {
     Fault,
     /// A fault was healed. `detail` is its name.
     Heal,
-    /// A node was first seen as the leader of `term`. Both times are the time of this observation.
+    /// A node was first seen as the leader of `term`. That was at `completed_s`. If nodes are polled, `invoked_s` is the last
+    /// time at which it certainly did not lead.
     Leader,
 }
 

@@ -142,6 +142,17 @@ impl ScenarioText {
         Ok(Scenario::parse_with_hunt(&table.to_string(), &self.name)?.1)
     }
 
+    /// Whether the text, its matrix or a change sets a key, such as `node.network`.
+    ///
+    /// # Errors
+    /// If the changes do not fit the text.
+    pub fn sets(&self, key: &str, changes: &[ScenarioChange]) -> Result<bool, ScenarioError> {
+        let table = toml::Value::Table(crate::change::change(&self.text, &self.name, changes)?.0);
+        let has =
+            |table: &toml::Value| key.split('.').try_fold(table, |table, name| table.get(name)).is_some();
+        Ok(has(&table) || table.get("matrix").is_some_and(|matrix| has(matrix) || matrix.get(key).is_some()))
+    }
+
     /// Reads the scenario, with some changes.
     ///
     /// # Errors

@@ -5,6 +5,7 @@
 //! after the link is healed, as with TCP. Any other cut resets open and new connections, like a firewall that rejects
 //! packets. Within a connection, nothing is reordered or lost.
 
+mod port;
 mod proxy;
 mod pump;
 mod shape;
@@ -32,6 +33,7 @@ use veil_types::NodeId;
 
 use self::{pump::pump, traffic::Counters};
 
+pub use port::Port;
 pub use proxy::Proxy;
 pub use proxy::lead_to;
 pub use shape::{Quality, Shape};
@@ -44,7 +46,7 @@ pub const RETRANSMISSION: Duration = Duration::from_millis(200);
 const CATCH_UP: Duration = Duration::from_millis(2);
 
 /// How long a listener waits after it could not accept a connection, as when the run has too many open files.
-pub const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 /// A link from one node to another. The opposite direction is another link.
 pub type DirectedLink = (NodeId, NodeId);
@@ -116,6 +118,18 @@ impl Links {
             let after = shape.borrow().clone();
             line.counters.lock().count_cut(&before, &after, connections);
         }
+    }
+
+    /// Notes whether a node is down, so that the [ports](Port) that stand for it refuse connections.
+    pub fn set_down(&self, node: NodeId, is_down: bool) {
+        for (_, (shape, _)) in self.links.iter().filter(|((_, to), _)| *to == node) {
+            shape.send_if_modified(|shape| std::mem::replace(&mut shape.is_refused, is_down) != is_down);
+        }
+    }
+
+    /// The lanes by which a [`Port`] for these callers of a node decides whether it listens.
+    pub fn lanes_to(&self, node: NodeId, callers: impl IntoIterator<Item = NodeId>) -> Vec<Lane> {
+        callers.into_iter().filter_map(|from| self.lane((from, node))).collect()
     }
 
     /// See [`LinkControl::drop_connections`](crate::LinkControl::drop_connections).

@@ -12,14 +12,13 @@ use rand_chacha::ChaCha8Rng;
 use tokio::{
     io::Interest,
     net::{
-        TcpListener, TcpStream,
+        TcpStream,
         tcp::{ReadHalf, WriteHalf},
     },
     task::JoinSet,
-    time::sleep,
 };
 
-use super::{ACCEPT_PAUSE, Ending, Lane, OpenConnection, pump::pump, reset};
+use super::{Ending, Lane, OpenConnection, Port, pump::pump, reset};
 
 /// A running proxy. Dropping it closes its port and its connections.
 #[derive(Debug)]
@@ -41,10 +40,10 @@ impl Proxy {
         back: Lane,
         seed: u64,
     ) -> io::Result<Self> {
-        let listener = TcpListener::bind((at, 0)).await?;
-        let address = listener.local_addr()?;
+        let port = Port::open((at, 0).into(), vec![there.clone()])?;
+        let address = port.address();
         let mut accepting = JoinSet::new();
-        accepting.spawn(accept(listener, target, there, back, ChaCha8Rng::seed_from_u64(seed)));
+        accepting.spawn(accept(port, target, there, back, ChaCha8Rng::seed_from_u64(seed)));
         Ok(Self { address, _accepting: accepting })
     }
 
@@ -54,14 +53,11 @@ impl Proxy {
     }
 }
 
-async fn accept(listener: TcpListener, target: SocketAddr, there: Lane, back: Lane, mut rng: ChaCha8Rng) {
+async fn accept(mut port: Port, target: SocketAddr, there: Lane, back: Lane, mut rng: ChaCha8Rng) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
-        let Ok((caller, _)) = listener.accept().await else {
-            sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
+        let (caller, _) = port.accept().await;
         let rng = ChaCha8Rng::from_rng(&mut rng);
         connections.spawn(lead_to(caller, target, (there.clone(), back.clone()), rng, drop));
     }
@@ -146,6 +142,7 @@ async fn open(target: SocketAddr, mut there: Lane, mut back: Lane) -> io::Result
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+    use tokio::{net::TcpListener, time::sleep};
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -312,5 +309,24 @@ mod tests {
         let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
         let ended = stream.read(&mut [0]).await.unwrap_err();
         assert_eq!(ended.kind(), io::ErrorKind::ConnectionReset);
+    }
+
+    #[tokio::test]
+    async fn a_node_that_is_down_refuses_connections_unless_its_link_is_cut() {
+        let links = Links::between(&[1, 2]);
+        let proxy = proxy(&links).await;
+        // The proxy runs on this thread, so it has followed each change after a pause.
+        let connect = async || {
+            sleep(Duration::from_millis(1)).await;
+            TcpStream::connect(proxy.address()).await
+        };
+        links.set_down(2, true);
+        assert_eq!(connect().await.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+        links.change(&[(1, 2)], &|shape| shape.cuts = 1);
+        assert!(is_silent(&mut connect().await.unwrap()).await);
+        links.change(&[(1, 2)], &|shape| shape.cuts = 0);
+        assert!(connect().await.is_err());
+        links.set_down(2, false);
+        assert_eq!(ask(&mut connect().await.unwrap()).await, 7);
     }
 }

@@ -11,6 +11,8 @@ pub struct Shape {
     /// The number of faults that cut the link with resets. While there are any, nothing passes, and open and new
     /// connections are reset.
     pub resets: u32,
+    /// Whether the node at its end is down, and so refuses connections. That is no fault of the link.
+    pub is_refused: bool,
     /// The effects of faults that do not cut the link. [`Shape::quality`] combines them.
     pub qualities: Vec<Quality>,
     /// The delay without any fault.

@@ -35,6 +35,7 @@ const STOP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 impl ContainerCluster {
     /// Starts a container unless it runs. The caller has locked `should_run`.
     pub(crate) async fn spawn(&self, container: &Container) -> Result<(), DriverError> {
+        self.fabric.iter().for_each(|fabric| fabric.links().set_down(container.id, false));
         if !container.engine.is_up(&container.name).await? {
             self.set_silent(container, false).await?;
             if let Some(root) = &self.resources.options.assertions {
@@ -184,7 +185,11 @@ impl ContainerCluster {
     /// Returns whether it has ended within the limit.
     async fn end_with(&self, id: NodeId, signal: &str, limit: Duration) -> Result<bool, DriverError> {
         let container = self.container(id)?;
+        let set_down = |is_down| self.fabric.iter().for_each(|fabric| fabric.links().set_down(id, is_down));
+        // Before a kill, because the other nodes call again as soon as their connections close.
+        set_down(signal == KILL);
         let ended = container.end_with(signal.to_owned(), limit).await;
+        set_down(ended.is_ok());
         let Err(error) = ended else { return ended };
         container.is_interrupted.store(false, Ordering::SeqCst);
         self.excuse(id, Err(error)).await?;

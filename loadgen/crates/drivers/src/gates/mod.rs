@@ -29,7 +29,7 @@ use futures_util::future::BoxFuture;
 use loadgen_cluster::{
     DriverError, DriverFuture,
     error::LocalError,
-    link::{ACCEPT_PAUSE, DirectedLink, Links, OUTSIDE, Shape, lead_to},
+    link::{DirectedLink, Lane, Links, OUTSIDE, Port, Shape, lead_to},
     spec::{Blueprint, Placement},
 };
 use parking_lot::Mutex;
@@ -38,9 +38,9 @@ use rand_chacha::ChaCha8Rng;
 use rustix::process::Pid;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpSocket, TcpStream},
+    net::{TcpSocket, TcpStream},
     task::{JoinSet, spawn_blocking},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use veil_env::network::{BoxedStream, Listener, Network};
 use veil_types::NodeId;
@@ -81,26 +81,26 @@ impl Gates {
     /// # Errors
     /// When a port is taken.
     pub async fn open(placements: &mut [Placement], seed: u64) -> Result<Self, DriverError> {
-        let mut gates = Vec::new();
+        let ends: Vec<NodeId> = placements.iter().map(|placement| placement.id).chain([OUTSIDE]).collect();
+        let (links, mut gates) = (Links::between(&ends), Vec::new());
         for Placement { id, host, outside, ports, socks, .. } in placements.iter_mut() {
             let mut ips = vec![*host];
             if outside == host {
-                let (listener, address) = listen(*host, 0).await?;
-                *socks = Some(address);
-                gates.push((listener, Gate::Socks(*id)));
+                let port = listen(*host, 0, Vec::new())?;
+                *socks = Some(port.address());
+                gates.push((Gate::Socks(*id), port));
             } else {
                 ips.push(*outside);
             }
             for ip in ips {
                 for (_, port) in ports.iter() {
-                    let (listener, address) = listen(ip, *port).await?;
-                    gates.push((listener, Gate::Port(address)));
+                    let port = listen(ip, *port, links.lanes_to(*id, ends.clone()))?;
+                    gates.push((Gate::Port(port.address()), port));
                 }
             }
         }
-        let ends: Vec<NodeId> = placements.iter().map(|placement| placement.id).chain([OUTSIDE]).collect();
         let router = Arc::new(Router {
-            links: Links::between(&ends),
+            links,
             faultless: Links::between(&ends),
             placements: placements.to_vec(),
             callers: Callers::default(),
@@ -110,8 +110,8 @@ impl Gates {
         });
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut accepting = JoinSet::new();
-        for (listener, gate) in gates {
-            accepting.spawn(accept(listener, gate, router.clone(), ChaCha8Rng::from_rng(&mut rng)));
+        for (gate, port) in gates {
+            accepting.spawn(accept(port, gate, router.clone(), ChaCha8Rng::from_rng(&mut rng)));
         }
         Ok(Self { router, has_fault: AtomicBool::new(false), _accepting: accepting })
     }
@@ -177,21 +177,15 @@ impl Fabric for Gates {
     }
 }
 
-async fn listen(address: IpAddr, port: u16) -> Result<(TcpListener, SocketAddr), DriverError> {
-    let taken = |source: io::Error| LocalError::Port { address, source };
-    let listener = TcpListener::bind((address, port)).await.map_err(taken)?;
-    let bound = listener.local_addr().map_err(taken)?;
-    Ok((listener, bound))
+fn listen(address: IpAddr, port: u16, lanes: Vec<Lane>) -> Result<Port, DriverError> {
+    Ok(Port::open((address, port).into(), lanes).map_err(|source| LocalError::Port { address, source })?)
 }
 
-async fn accept(listener: TcpListener, gate: Gate, router: Arc<Router>, mut rng: ChaCha8Rng) {
+async fn accept(mut port: Port, gate: Gate, router: Arc<Router>, mut rng: ChaCha8Rng) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
-        let Ok((caller, source)) = listener.accept().await else {
-            sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
+        let (caller, source) = port.accept().await;
         connections.spawn(router.clone().forward(gate, caller, source, ChaCha8Rng::from_rng(&mut rng)));
     }
 }

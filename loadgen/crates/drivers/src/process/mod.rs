@@ -220,6 +220,7 @@ impl Processes {
         self.initialise(node).await?;
         let spec = node.spec();
         let process = &node.process;
+        self.set_down(process.id, false);
         // At once: a connection that the node opened before this would count as a client's.
         let assign = |root| {
             self.wiring.fabric.iter().for_each(|fabric| fabric.assign(process.id, root));

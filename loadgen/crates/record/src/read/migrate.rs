@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use crate::{
-    Manifest,
+    EventKind, Manifest,
     exits::{Exited, Status},
     interruption::{Cause, Interruption},
     process_name,
@@ -14,7 +14,7 @@ use crate::{
 use loadgen_scenario::{
     Driver,
     HistoryCheck::{self, Converged, NoLostAck, Quota},
-    OperationKind,
+    OperationKind, System,
 };
 use serde::Serialize;
 
@@ -65,6 +65,15 @@ pub(crate) fn migrate(folder: &Path, run: &mut RunDirectory) {
     if run.lacks(Unrecorded::HistorySize) {
         // Nothing is known to be missing, so the checks still look for violations.
         run.history_flaw = None;
+    }
+    // A leader was recorded when a poll had found it. That came up to this long after the poll before.
+    let unseen_s = match run.scenario.cluster.system {
+        System::User(_) => 0.12,
+        System::BuiltIn(_) => 0.02,
+        System::Veil(_) => 0.0,
+    };
+    for event in run.events.iter_mut().filter(|event| event.event == EventKind::Leader) {
+        event.invoked_s = (event.completed_s - unseen_s).max(event.completed_s.min(0.0));
     }
     if patch == 0 && run.scenario.pass.history == [NoLostAck, Quota, Converged] {
         // These were all checks, so the scenario need not have named them.

@@ -178,6 +178,7 @@ impl Injection<'_> {
             if let Some(barrier) = barrier {
                 barrier.wait().await;
             }
+            self.cluster.states().inspect(|states| states.hurry());
             effect.inject(&*self.cluster).await.and(armed)
         };
         self.step(EventKind::Fault, claim.node, || Box::pin(inject)).await;

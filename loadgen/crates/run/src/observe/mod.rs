@@ -3,6 +3,7 @@
 mod resources;
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -86,9 +87,10 @@ impl Observer {
         polling: Polling,
     ) -> Self {
         let (members, mut observer): (Arc<[Member]>, _) = (members.into(), Self::without_leader());
+        let denied = Denied::default();
         for member in members.iter() {
-            let news = observer.news(Some(member.id), start);
-            observer.tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news, polling));
+            let (news, members) = (observer.news(Some(member.id), start), (members.clone(), denied.clone()));
+            observer.tasks.spawn(ask_who_leads(states.clone(), member.id, members, news, polling));
         }
         observer
     }
@@ -204,8 +206,8 @@ impl News {
         }
     }
 
-    /// `term` is the one that the system has reported, if any.
-    fn record(&mut self, now: &Leadership, term: Option<u64>) {
+    /// `term` is the one that the system has reported, if any. The leader was elected `between` two instants.
+    fn record(&mut self, now: &Leadership, term: Option<u64>, between: [Instant; 2]) {
         self.enter(now.leader.is_none().then_some(NodeCondition::Leaderless));
         let is_newer = self.leadership.send_if_modified(|known| {
             let newer = now.term > known.term || (now.term == known.term && known.leader.is_none());
@@ -220,15 +222,15 @@ impl News {
         let known = seen.leaders.iter().any(|event| (event.term, event.node) == (term, leader.id));
         let is_news = if term.is_some() { !known } else { is_newer };
         if is_news {
-            let at = self.start.elapsed().as_secs_f64();
             // The observation began before the first stage, and times before that are not on the time axis.
+            let [invoked_s, completed_s] = between.map(|at| at.duration_since(self.start).as_secs_f64());
             seen.leaders.push(Event {
                 event: EventKind::Leader,
                 fault: None,
                 node: leader.id,
                 term,
-                invoked_s: at,
-                completed_s: at,
+                invoked_s,
+                completed_s,
                 detail: String::new(),
             });
         }
@@ -240,7 +242,7 @@ async fn watch_leader(client: Client, address: String, mut news: News) {
     loop {
         match client.node(&address).watch_leadership(seen.clone()).await {
             Ok(now) => {
-                news.record(&now, Some(now.term));
+                news.record(&now, Some(now.term), [Instant::now(); 2]);
                 seen = now;
             }
             Err(_) => {
@@ -253,18 +255,29 @@ async fn watch_leader(client: Client, address: String, mut news: News) {
     }
 }
 
+/// For each node, when the last question was sent that it answered without naming itself.
+type Denied = Arc<Mutex<BTreeMap<NodeId, Instant>>>;
+
 async fn ask_who_leads(
     states: Arc<dyn NodeStates>,
     node: NodeId,
-    members: Arc<[Member]>,
+    (members, denied): (Arc<[Member]>, Denied),
     mut news: News,
     polling: Polling,
 ) {
     loop {
+        let sent = Instant::now();
         let state = tokio::time::timeout(SAMPLE_TIMEOUT, states.state(node)).await.ok().flatten();
         if let Some(state) = &state {
             let leader = members.iter().find(|member| Some(member.id) == state.leader).cloned();
-            news.record(&Leadership { term: state.term, leader }, states.has_terms().then_some(state.term));
+            if state.leader != Some(node) {
+                denied.lock().insert(node, sent);
+            }
+            let elected =
+                |id| states.elected(id).unwrap_or((denied.lock().get(&id).copied(), Instant::now()));
+            let (after, seen) = state.leader.map_or((None, sent), elected);
+            let term = states.has_terms().then_some(state.term);
+            news.record(&Leadership { term: state.term, leader }, term, [after.unwrap_or(news.start), seen]);
         } else {
             news.enter(Some(NodeCondition::Unreachable));
         }

@@ -63,7 +63,7 @@ table! {
             .by_default("none").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
         compose_timeout: Duration = positive_duration().or(COMPOSE_TIMEOUT).only_for(Scope::Compose);
-        /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
+        /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes), as it has by default with network faults
         network: bool = named([("shared", false), ("isolated", true)]).or("shared");
         /// record the [calls between members](../testing/calls.md), even if no fault names one; `try` and hunts turn it on
         observe_calls: bool = flag().or(false);

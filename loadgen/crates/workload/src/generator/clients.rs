@@ -183,7 +183,7 @@ impl Clients {
         let node = match self.route {
             Route::Any => rng.random_range(0..self.client.nodes()),
             Route::Fixed => planned.user as usize % self.client.nodes(),
-            Route::Leader => self.leaders.as_ref().and_then(Leaders::leader).unwrap_or_default(),
+            Route::Leader => self.leaders.as_ref().and_then(Leaders::destination).unwrap_or_default(),
         };
 
         let turn = Turn {
@@ -230,6 +230,7 @@ impl Clients {
 
     fn conclude(&self, sent: Option<Sent>, turn: &Turn, op: &Op, answered: Answered) -> Done {
         let at = answered.ended.unwrap_or_else(Instant::now);
+        self.leaders.iter().filter(|_| answered.error.is_some()).for_each(Leaders::suspect);
         // Only a checker needs them.
         if let Some(client) = answered.client.filter(|_| ModelSpec::of(self.workload.model).is_checked()) {
             self.assigned.lock().push([turn.number, client]);
