@@ -132,6 +132,9 @@ enum Command {
         /// Write the verdict, checks and limits as JUnit XML.
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
+        /// Also write the plots for a column of a paper, into figures/paper: without titles, readable in grey, at 300 dpi.
+        #[arg(long)]
+        paper: bool,
     },
     /// Search a live system for a bug: inject a fault, wait until everything works again, and go on.
     ///
@@ -182,6 +185,9 @@ enum Command {
         /// Write the verdict, checks and limits as JUnit XML.
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
+        /// Also write the plots for a column of a paper, into figures/paper: without titles, readable in grey, at 300 dpi.
+        #[arg(long)]
+        paper: bool,
     },
     /// Check histories from Jepsen or another tool for consistency violations.
     ///
@@ -209,6 +215,9 @@ enum Command {
         /// Print the table as JSON instead of text.
         #[arg(long)]
         json: bool,
+        /// Also write the plots for a column of a paper, into figures/paper: without titles, readable in grey, at 300 dpi.
+        #[arg(long)]
+        paper: bool,
     },
     /// Compare two sets of recorded runs for regressions.
     ///
@@ -319,9 +328,15 @@ impl Command {
 
 /// Carries out a command, and returns its exit code.
 fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
+    if let Command::Run { paper: true, .. }
+    | Command::Report { paper: true, .. }
+    | Command::Overlay { paper: true, .. } = command
+    {
+        evaluation_report::figure::write_for_paper();
+    }
     match command {
-        Command::Run { run, capacity: true, json, junit } => capacity::main(*run, json, junit.as_deref()),
-        Command::Run { run, capacity: false, json, junit } => {
+        Command::Run { run, capacity: true, json, junit, .. } => capacity::main(*run, json, junit.as_deref()),
+        Command::Run { run, capacity: false, json, junit, .. } => {
             let file = run.file().map(Path::to_owned);
             let all = run.scenario.experiment()?;
             if all.runs() > 1 {
@@ -343,12 +358,12 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
                 Err(Failure::Unusable(error)) => Err(error),
             }
         }
-        Command::Overlay { runs, output, json } => overlay(&runs, output.as_deref(), json),
-        Command::Report { run, json, junit } if experiment::is_experiment(&run) => {
+        Command::Overlay { runs, output, json, .. } => overlay(&runs, output.as_deref(), json),
+        Command::Report { run, json, junit, .. } if experiment::is_experiment(&run) => {
             loadgen_run::note_results(&run);
             experiment::report(&run, json, junit.as_deref())
         }
-        Command::Report { run, json, junit } => report(&run, json, detail, junit.as_deref(), None, None),
+        Command::Report { run, json, junit, .. } => report(&run, json, detail, junit.as_deref(), None, None),
         Command::Init(args) => examples::init(&args).map(|()| ExitCode::SUCCESS),
         Command::Try(args) => trial::main(&args),
         Command::Export(args) => export::main(&args).map(|()| ExitCode::SUCCESS),

@@ -48,8 +48,6 @@ pub struct Point {
     pub throughput: Repeated,
     /// The share of the requests that did not succeed, percent.
     pub errors: Option<Repeated>,
-    /// The requests that were due and succeeded, whenever that was, per second. This is no throughput.
-    pub answered: Repeated,
     /// The median latency of the successes, ms.
     pub p50_ms: Option<Repeated>,
     /// Their 99th percentile, ms.
@@ -80,7 +78,6 @@ impl Curve {
                 offered: mean(|step| Some(step.offered))?.value(),
                 throughput: mean(|step| Some(step.throughput))?,
                 errors: Repeated::mean(all(|step| Some(100.0 * (1.0 - step.success_rate?))), 100.0),
-                answered: mean(|step| Some(step.offered * step.success_rate.unwrap_or(0.0)))?,
                 p50_ms: Repeated::duration(all(|step| step.p50_ms)),
                 p99_ms: Repeated::duration(all(|step| step.p99_ms)),
                 is_brief: runs.iter().any(|steps| steps[place].is_brief()),

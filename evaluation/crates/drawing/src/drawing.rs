@@ -2,9 +2,12 @@
 
 use loadgen_record::read::escape;
 
-use crate::palette::Ink;
+use crate::{
+    data::{Axis, Panel},
+    palette::Ink,
+};
 
-/// How wide every figure is, pixels.
+/// How wide a figure for a screen is, pixels.
 pub const WIDTH: f64 = 1200.0;
 
 /// The position of a text relative to its point.
@@ -67,13 +70,23 @@ pub enum Shape {
 /// A figure before it is painted.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Drawing {
-    /// How high it is, pixels; all figures are 1200 wide.
+    /// How high it is, pixels.
     pub height: f64,
     /// Its shapes, in the order of painting.
     pub shapes: Vec<Shape>,
+    /// The points that the shapes show.
+    pub panels: Vec<Panel>,
+    /// What must be read with these points.
+    pub remarks: Vec<String>,
 }
 
 impl Drawing {
+    /// Begins to note the points of a further panel.
+    pub fn panel(&mut self, x: Axis, y: Axis) -> &mut Panel {
+        let (series, spans) = (Vec::new(), Vec::new());
+        self.panels.push_mut(Panel { x, y, series, spans, is_scatter: false, is_minor: false })
+    }
+
     /// Adds a filled rectangle.
     pub fn rect(&mut self, x0: f64, y0: f64, x1: f64, y1: f64, ink: Ink) {
         self.shapes.push(Shape::Rect([x0, y0, x1, y1], ink));

@@ -1,6 +1,6 @@
 //! Paints a drawing with `plotters`, as PNG and as SVG.
 //!
-//! The PNG is painted three times as large and then scaled down, which smooths the edges. The SVG is painted in tenths
+//! The PNG is painted several times as large and then scaled down, which smooths the edges. The SVG is painted in tenths
 //! of a
 //! pixel, because `plotters` only knows whole numbers.
 
@@ -19,8 +19,26 @@ use crate::{
     palette::Ink,
 };
 
-/// How many times larger the PNG is painted.
-const SUPERSAMPLING: u32 = 3;
+/// What a drawing is painted on.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Canvas {
+    /// Its width, in pixels of the drawing.
+    pub width: f64,
+    /// How many dots of the PNG make such a pixel.
+    dots: f64,
+    /// How many times larger the PNG is painted.
+    supersampling: u32,
+    /// The dots per inch, if it has a physical size.
+    dpi: Option<f64>,
+}
+
+impl Canvas {
+    /// For a page or a screen.
+    pub const SCREEN: Self = Self { width: WIDTH, dots: 1.0, supersampling: 3, dpi: None };
+    /// A column of a paper: 3.3 inches, on which text of 12 pixels has 7.2 points.
+    pub const COLUMN: Self = Self { width: 396.0, dots: 2.5, supersampling: 2, dpi: Some(300.0) };
+}
+
 /// How many units of the SVG make a pixel.
 const SVG_UNITS: u32 = 10;
 /// Maximum height of a figure, pixels. Painting takes 32 KB of memory for each row.
@@ -52,36 +70,41 @@ pub enum PaintError {
 ///
 /// # Errors
 /// When the fonts are damaged or the picture cannot be encoded.
-pub fn png(drawing: &Drawing) -> Result<Vec<u8>, PaintError> {
-    let (width, height) = size(drawing)?;
-    let large = (width * SUPERSAMPLING, height * SUPERSAMPLING);
+pub fn png(drawing: &Drawing, canvas: Canvas) -> Result<Vec<u8>, PaintError> {
+    let (width, height) = size(drawing, canvas, canvas.dots)?;
+    let Canvas { supersampling, dots, dpi, .. } = canvas;
+    let large = (width * supersampling, height * supersampling);
     let mut pixels = vec![255; (large.0 * large.1 * 3) as usize];
     {
         let mut backend = BitMapBackend::with_buffer(&mut pixels, large);
-        paint(&mut backend, drawing, &Brush::Bitmap(f64::from(SUPERSAMPLING)))?;
+        paint(&mut backend, drawing, canvas, &Brush::Bitmap(dots * f64::from(supersampling)))?;
     }
-    let small = average(&pixels, width as usize, height as usize);
+    let small = average(&pixels, width as usize, height as usize, supersampling);
     let mut out = Vec::new();
     let mut encoder = png::Encoder::new(&mut out, width, height);
     encoder.set_color(png::ColorType::Rgb);
     encoder.set_depth(png::BitDepth::Eight);
+    encoder.set_pixel_dims(dpi.map(|dpi| {
+        let per_metre = (dpi / 0.0254).round() as u32;
+        png::PixelDimensions { xppu: per_metre, yppu: per_metre, unit: png::Unit::Meter }
+    }));
     let mut writer = encoder.write_header()?;
     writer.write_image_data(&small)?;
     writer.finish()?;
     Ok(out)
 }
 
-/// How large a drawing is, in whole pixels.
-fn size(drawing: &Drawing) -> Result<(u32, u32), PaintError> {
+/// How large a drawing is, in whole units of which `scale` make a pixel.
+fn size(drawing: &Drawing, canvas: Canvas, scale: f64) -> Result<(u32, u32), PaintError> {
     // This also catches NaN.
     if !(drawing.height >= 0.0 && drawing.height <= MAX_HEIGHT) {
         return Err(PaintError::TooHigh { height: drawing.height });
     }
-    Ok((WIDTH as u32, drawing.height.ceil() as u32))
+    Ok(((canvas.width * scale) as u32, (drawing.height * scale).ceil() as u32))
 }
 
-fn average(large: &[u8], width: usize, height: usize) -> Vec<u8> {
-    let n = SUPERSAMPLING as usize;
+fn average(large: &[u8], width: usize, height: usize, supersampling: u32) -> Vec<u8> {
+    let n = supersampling as usize;
     let mut small = Vec::with_capacity(width * height * 3);
     for y in 0..height {
         for x in 0..width {
@@ -93,7 +116,7 @@ fn average(large: &[u8], width: usize, height: usize) -> Vec<u8> {
                         sum += u32::from(large[(row + x * n + dx) * 3 + channel]);
                     }
                 }
-                small.push((sum / (SUPERSAMPLING * SUPERSAMPLING)) as u8);
+                small.push((sum / (supersampling * supersampling)) as u8);
             }
         }
     }
@@ -104,19 +127,23 @@ fn average(large: &[u8], width: usize, height: usize) -> Vec<u8> {
 ///
 /// # Errors
 /// When the fonts are damaged.
-pub fn svg(drawing: &Drawing) -> Result<String, PaintError> {
-    let (width, height) = size(drawing)?;
+pub fn svg(drawing: &Drawing, canvas: Canvas) -> Result<String, PaintError> {
+    let (width, height) = size(drawing, canvas, 1.0)?;
     let fine = (width * SVG_UNITS, height * SVG_UNITS);
     let mut text = String::new();
     {
         let mut backend = SVGBackend::with_string(&mut text, fine);
-        paint(&mut backend, drawing, &Brush::Vector(f64::from(SVG_UNITS)))?;
+        paint(&mut backend, drawing, canvas, &Brush::Vector(f64::from(SVG_UNITS)))?;
     }
     // The view box has these fine units, while the picture is shown in pixels.
     let fine_size = format!("width=\"{}\" height=\"{}\"", fine.0, fine.1);
     // XML cannot have these, even as references.
     let text = text
         .replace(|c: char| matches!(c, '\u{fffe}' | '\u{ffff}') || (c.is_control() && c != '\n'), "\u{fffd}");
+    let [width, height] = [width, height].map(|pixels| match canvas.dpi {
+        Some(dpi) => format!("{:.3}in", f64::from(pixels) * canvas.dots / dpi),
+        None => pixels.to_string(),
+    });
     Ok(text.replacen(&fine_size, &format!("width=\"{width}\" height=\"{height}\""), 1))
 }
 
@@ -145,7 +172,12 @@ fn color(ink: Ink) -> BackendColor {
     BackendColor { alpha: ink.alpha, rgb: ink.rgb }
 }
 
-fn paint<B: DrawingBackend>(backend: &mut B, drawing: &Drawing, brush: &Brush) -> Result<(), PaintError> {
+fn paint<B: DrawingBackend>(
+    backend: &mut B,
+    drawing: &Drawing,
+    canvas: Canvas,
+    brush: &Brush,
+) -> Result<(), PaintError> {
     if !font::is_registered() {
         return Err(PaintError::Font);
     }
@@ -154,8 +186,7 @@ fn paint<B: DrawingBackend>(backend: &mut B, drawing: &Drawing, brush: &Brush) -
     let px = |v: f64| (v * scale).round() as i32;
     let at = |(x, y): (f64, f64)| (px(x), px(y));
     backend.ensure_prepared().map_err(failed)?;
-    let canvas = [0.0, 0.0, WIDTH, drawing.height];
-    let background = Shape::Rect(canvas, crate::palette::PAPER);
+    let background = Shape::Rect([0.0, 0.0, canvas.width, drawing.height], crate::palette::PAPER);
     for shape in std::iter::once(&background).chain(&drawing.shapes) {
         match shape {
             Shape::Rect([x0, y0, x1, y1], ink) => {

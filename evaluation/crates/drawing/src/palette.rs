@@ -74,9 +74,19 @@ pub const FAILED: Ink = ink(165, 15, 21);
 pub const UNKNOWN: Ink = ink(230, 159, 0);
 pub const SHED: Ink = ink(60, 60, 60);
 
-/// The colours of the first five nodes.
-pub const NODES: [Ink; 5] =
-    [ink(0, 133, 97), ink(0, 104, 163), ink(178, 88, 137), ink(120, 94, 20), ink(70, 70, 150)];
+/// The colours of the first ten nodes.
+pub const NODES: [Ink; 10] = [
+    ink(0, 133, 97),
+    ink(0, 104, 163),
+    ink(178, 88, 137),
+    ink(120, 94, 20),
+    ink(70, 70, 150),
+    ink(190, 40, 40),
+    ink(140, 40, 190),
+    ink(96, 128, 0),
+    ink(56, 60, 66),
+    ink(0, 128, 144),
+];
 
 /// A node's colour, in every figure.
 pub fn node(place: usize) -> Ink {

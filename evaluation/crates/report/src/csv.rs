@@ -5,6 +5,7 @@ use std::io;
 use evaluation_analysis::{
     anomalies::Episode,
     check::{CheckReport, CheckResult},
+    curve::{Curve, Repeated},
     failover::{Failover, Unavailable},
     series::Bucket,
     waits::Wait,
@@ -74,6 +75,30 @@ pub fn failover_by_operation(failovers: &[Failover], names: OperationNames) -> S
 
 fn distinguishable(outage: &Unavailable) -> String {
     outage.is_distinguishable().map_or_else(String::new, |is_above_noise| is_above_noise.to_string())
+}
+
+/// One row for each named curve and load.
+pub fn load<'a>(curves: impl IntoIterator<Item = (&'a str, &'a Curve)>) -> String {
+    const HEAD: &str = "combination,scheduled,offered,throughput,throughput_low,throughput_high,errors_percent,\
+        p50_ms,p50_low_ms,p50_high_ms,p99_ms,p99_low_ms,p99_high_ms";
+    let numbers = |figure: Option<&Repeated>| {
+        let (low, high) = figure.and_then(|figure| figure.interval.bounds).unzip();
+        [figure.map(Repeated::value), low, high]
+    };
+    let mut rows = vec![Vec::from_iter(HEAD.split(',').map(str::to_owned))];
+    for (name, curve) in curves {
+        for point in &curve.points {
+            let [p50, p99, errors] =
+                [&point.p50_ms, &point.p99_ms, &point.errors].map(|one| numbers(one.as_ref()));
+            let (rates, throughput) =
+                ([point.rate, point.offered].map(Some), numbers(Some(&point.throughput)));
+            let numbers = [&rates[..], &throughput, &errors[..1], &p50, &p99].concat();
+            rows.push(
+                [name.to_owned()].into_iter().chain(numbers.into_iter().map(crate::narrow::digits)).collect(),
+            );
+        }
+    }
+    text(rows)
 }
 
 /// Writes one row for each request of the load, in the order in which they were due. A long run has too many for memory.

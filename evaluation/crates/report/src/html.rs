@@ -87,7 +87,7 @@ pub(crate) fn render(
         ("Events", events(run)),
         ("Environment", environment(run)),
         ("Scenario", scenario(run)),
-        ("Files", files(run)),
+        ("Files", files(run, assessment.curve().knee.is_some())),
     ]);
     sections.retain(|(_, content)| !is_empty(content));
     let body = html! {
@@ -320,11 +320,14 @@ fn scenario(run: &RunDirectory) -> Html {
 }
 
 /// The files that have any content in this run.
-fn files(run: &RunDirectory) -> Html {
+fn files(run: &RunDirectory, has_rates: bool) -> Html {
     use loadgen_record::{file, read::Unrecorded};
     let has_content = |name| match name {
         file::EVIDENCE if run.lacks(Unrecorded::FaultEvidence) => false,
-        crate::file::FAILOVER | file::EVIDENCE => !run.scenario.faults.is_empty(),
+        crate::file::LOAD => has_rates,
+        crate::file::FAILOVER | crate::file::FAILOVER_BY_OPERATION | file::EVIDENCE => {
+            !run.scenario.faults.is_empty()
+        }
         crate::file::ANOMALIES => run.scenario.checks_history(),
         crate::file::ORIGINAL_SUMMARY => run.original.is_some(),
         file::EVENTS => !run.events.is_empty(),

@@ -35,6 +35,7 @@ use std::{
 use evaluation_analysis::{
     anomalies::episodes,
     assessment::{Assessment, assess},
+    curve::Curve,
 };
 pub use folder::{Folder, check_writable, link};
 use loadgen_record::{
@@ -69,8 +70,12 @@ pub mod file {
     pub const ERRORS: &str = "errors.csv";
     /// The anomalies that the checks have found.
     pub const ANOMALIES: &str = "anomalies.csv";
-    /// PNG and SVG of every figure.
+    /// The results under each load.
+    pub const LOAD: &str = "load.csv";
+    /// PNG, SVG and CSV of every figure.
     pub const FIGURES: &str = "figures";
+    /// The folder in that with the figures for a paper.
+    pub const PAPER: &str = "paper";
 }
 
 /// All files of a run directory, with a description.
@@ -83,10 +88,11 @@ const FILES: &[(&str, &str)] = &[
     (file::FAILOVER_BY_OPERATION, "lost requests and downtime, one row per fault and kind of request"),
     (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per 100 ms"),
     (file::TABLE, "throughput, errors, latency and downtime, one figure per row"),
+    (file::LOAD, "throughput, errors and latency, one row per rate; only if there were several"),
     (file::WAITS, "latency spikes, with their causes and the evidence"),
     (file::ERRORS, "errors, by operation and message"),
     (file::ANOMALIES, "each anomaly with its time, node and nearest fault; only if a check has failed"),
-    ("figures/", "every figure as PNG and SVG"),
+    ("figures/", "every figure as PNG and SVG, and its points as CSV"),
     (recorded::SCENARIO, "the scenario as it ran, with all defaults"),
     (recorded::MANIFEST, "what ran where: versions, machine, seed, nodes"),
     (recorded::HISTORY, "every operation: when it was due, sent and ended, with request and answer"),
@@ -180,6 +186,9 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     folder.put(file::FAILOVER, csv::failover(faults, names).as_bytes())?;
     folder.put(file::FAILOVER_BY_OPERATION, csv::failover_by_operation(faults, names).as_bytes())?;
     folder.put(file::TABLE, narrow::csv(&narrow::of_run(run, assessment)).as_bytes())?;
+    if let curve @ Curve { knee: Some(_), .. } = &assessment.curve() {
+        folder.put(file::LOAD, csv::load([(&*run.manifest.scenario, curve)]).as_bytes())?;
+    }
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors, run.scenario.operation_names()).as_bytes())?;
@@ -234,18 +243,26 @@ pub fn summary_json(run: &RunDirectory, assessment: &Assessment) -> String {
     summary::to_json(&summary::Summary::of(run, assessment))
 }
 
-/// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.
+/// Writes figures into their folder in `folder`, as PNG, SVG and CSV, and returns that folder.
 fn write_figures(folder: &Folder, figures: &[Figure]) -> Result<Folder, ReportError> {
-    let folder = folder.inner(file::FIGURES)?;
-    for figure in figures {
+    let put = |folder: &Folder, figure: &Figure| {
         folder.put(&format!("{}.png", figure.name), &figure.png)?;
-        folder.put(&format!("{}.svg", figure.name), figure.svg.as_bytes())?;
+        folder.put(&format!("{}.svg", figure.name), figure.svg.as_bytes())
+    };
+    let folder = folder.inner(file::FIGURES)?;
+    let paper = figure::is_for_paper().then(|| folder.inner(file::PAPER)).transpose()?;
+    for figure in figures {
+        put(&folder, figure)?;
+        folder.put(&format!("{}.csv", figure.name), figure.csv().as_bytes())?;
+        if let Some(paper) = &paper {
+            put(paper, &figure.for_paper()?)?;
+        }
     }
     Ok(folder)
 }
 
 fn is_figure(name: &Path) -> bool {
-    name.extension().is_some_and(|ending| ending == "png" || ending == "svg")
+    name.extension().is_some_and(|ending| ending == "png" || ending == "svg" || ending == "csv")
 }
 
 fn is_among(name: &Path, figures: &[Figure]) -> bool {

@@ -314,7 +314,8 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     let [median, worst] = [0.5, 1.0].map(|q| words::spread(&kill.unavailable, q));
     let (page, markdown) = (read(&folder, file::HTML), read(&folder, file::MARKDOWN));
     assert!(
-        page.contains("100 faults, at worst no request lost, recovered after ") && page.contains(&format!("<b>{median}</b>")),
+        page.contains("100 faults, at worst no request lost, recovered after ")
+            && page.contains(&format!("<b>{median}</b>")),
         "{median}"
     );
     for summary in ["Each of the 100 faults", "All 301 events"] {

@@ -18,6 +18,8 @@ pub struct KindFigures {
     pub unknown: usize,
     /// *elect* of those that affected the leader.
     pub elect: Distribution,
+    /// Its lower bound, which is at most that of a downtime that contains it.
+    pub elect_at_least: Distribution,
     /// *unavailable* at the fault, at least.
     pub unavailable: Distribution,
     /// *unavailable* at the fault, at most.
@@ -86,6 +88,12 @@ fn of_kind(failovers: &[Failover], kind: &str) -> KindFigures {
         distinguishable: all().filter(|fault| fault.is_distinguishable() == Some(true)).count(),
         unknown: all().filter(|fault| fault.is_distinguishable().is_none()).count(),
         elect: figure(FailoverFigure::Elect),
+        elect_at_least: all()
+            .filter_map(|fault| {
+                let (ms, _) = fault.elect_ms()?;
+                Some(if fault.is_down_for_election() { ms.min(fault.unavailable.at_least_ms()) } else { ms })
+            })
+            .collect(),
         unavailable: figure(FailoverFigure::Unavailable),
         downtime_at_most: all()
             .map(|fault| fault.unavailable.at_most_ms().unwrap_or(f64::INFINITY))

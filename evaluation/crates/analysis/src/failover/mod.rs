@@ -167,6 +167,12 @@ impl Failover {
         self.elect.ms().map(|ms| self.asked_s + ms / 1e3)
     }
 
+    /// Whether the downtime may have lasted until there was a new leader.
+    pub fn is_down_for_election(&self) -> bool {
+        let earliest_s = self.elect_ms().map(|(ms, _)| self.asked_s + ms / 1e3);
+        earliest_s.is_some_and(|at_s| at_s <= self.unavailable.stretch.next_answer_s)
+    }
+
     /// The lower and the upper bound of *recover*, ms. Both are 0 if users noticed nothing.
     pub fn recover_ms(&self) -> Option<(f64, f64)> {
         let ms = self.recover.ms()?;

@@ -1,6 +1,7 @@
 //! Latency against throughput, with a point for each step of a capacity search.
 
 use evaluation_drawing::{
+    data::{linear, logarithmic},
     drawing::{Anchor, Drawing},
     palette,
 };
@@ -92,6 +93,10 @@ pub fn capacity(
         }
     }
     plot.frame(&mut drawing);
+    drawing
+        .panel(linear("throughput (successes/s)"), logarithmic("latency (ms)"))
+        .add("p50", points.iter().map(|point| (point.throughput, point.p50_ms)))
+        .add("p99", points.iter().map(|point| (point.throughput, point.p99_ms)));
     plot::time_axis(&mut drawing, &plot.x, BOTTOM, "throughput (successful requests/s)");
     drawing.height = BOTTOM + 50.0;
     let caption = "Latency against throughput. Each point is a step, and the lines join the median step of each offered rate.";

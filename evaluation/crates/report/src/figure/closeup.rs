@@ -1,10 +1,11 @@
-//! A close-up of one fault: its downtime and the parts of the failover, who leads, throughput, and the latency of each request.
+//! A close-up of one fault: its impact, its downtime and the parts of the failover, who leads, throughput, and the latency of each request.
 
 use evaluation_analysis::{
     assessment::Assessment,
     failover::{Elect, Failover, PhaseKind, Stretch, Unavailable, words},
 };
 use evaluation_drawing::{
+    data::{Axis, Panel, linear, logarithmic},
     drawing::{Anchor, Drawing, Text},
     palette::{self, Ink},
 };
@@ -13,7 +14,7 @@ use loadgen_record::{
     read::{Operation, RunDirectory},
     statistics::{milliseconds, nearest_rank},
 };
-use loadgen_scenario::{FailoverFigure, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{
     Sketch,
@@ -36,9 +37,11 @@ const BIN_REQUESTS: f64 = 4.0;
 const MAX_BINS: f64 = 60.0;
 /// A burst above this multiple of the offered load is cut off, with its height as a label.
 const BURST: f64 = 8.0;
+/// An impact of this many times the downtime is a partial outage.
+const PARTIAL: f64 = 3.0;
 /// The maximum number of close-ups. All other faults are in the timeline and the tables.
 const MAX_CLOSEUPS: usize = 6;
-/// If there are more faults, those at these quantiles of *unavailable* get a close-up.
+/// If there are more faults, those at these quantiles of their length get a close-up.
 pub(super) const CLOSEUPS: [(f64, &str); 4] = [
     (1.0, "the longest outage of all"),
     (0.9, "the 90th percentile"),
@@ -66,7 +69,11 @@ pub(super) fn closeups(failovers: &[Failover]) -> Vec<(usize, Option<&'static st
         return (0..failovers.len()).map(|place| (place, None)).collect();
     }
     let mut places: Vec<usize> = (0..failovers.len()).collect();
-    let length = |place: usize| failovers[place].figure(FailoverFigure::Unavailable).unwrap_or_default();
+    let length = |place: usize| {
+        let fault = &failovers[place];
+        let impact_ms = fault.impact.map_or(0.0, |(_, to_s)| (to_s - fault.injected_s) * 1e3);
+        impact_ms.max(fault.unavailable.figure_ms())
+    };
     places.sort_by(|a, b| length(*a).total_cmp(&length(*b)));
     CLOSEUPS.map(|(q, why)| (places[nearest_rank(places.len(), q).unwrap_or_default()], Some(why))).into()
 }
@@ -86,8 +93,8 @@ fn describe(
     } else {
         format!("Nodes {}", fault.node_names())
     };
-    let mut result = format!("{who} {}: ", words::participle(fault));
-    result += &match downtime.nobody_waited() {
+    let mut result = format!("{who} {}: {}", words::participle(fault), words::impact(fault));
+    let outage = match downtime.nobody_waited() {
         true => words::unavailable(downtime),
         false => format!(
             "{}{} ({})",
@@ -100,6 +107,12 @@ fn describe(
         result += &format!(", but {}", crate::words::OVERLOADED);
     }
     let mut facts = Vec::from_iter(which.map(|which| format!("fault {} of many: {which}", fault.index)));
+    // In a partial outage, the downtime says little.
+    if fault.impact.is_some_and(|(_, to_s)| (to_s - fault.asked_s) * 1e3 > PARTIAL * downtime.figure_ms()) {
+        facts.push(outage);
+    } else {
+        result += &format!("; {outage}");
+    }
     facts.extend(words::other_kind(fault, names));
     if let Some(later) = fault.later_outage() {
         match later.figure_ms() > downtime.figure_ms() {
@@ -114,7 +127,6 @@ fn describe(
         Elect::Never => Some("no new leader".to_owned()),
         Elect::NotLeader => None,
     });
-    facts.push(format!("{} unanswered", loadgen_record::quantity::counted(fault.lost_work, "request")));
     facts.extend(
         fault.baseline.map(|before| format!("throughput before the fault {}", rate(before.throughput))),
     );
@@ -127,6 +139,8 @@ pub(super) struct View<'a> {
     fault: &'a Failover,
     /// The outage that the throughput is about: the downtime, unless only a later one is above noise.
     outage: &'a Unavailable,
+    /// The only kind of request that suffered, if others did not.
+    only: Option<OperationId>,
     /// The requests per second of the kinds that it concerns.
     rate: f64,
     /// The displayed range, s.
@@ -136,16 +150,16 @@ pub(super) struct View<'a> {
 impl<'a> View<'a> {
     pub(super) fn of(run: &'a RunDirectory, fault: &'a Failover) -> Self {
         let outage = fault.main_stretch();
-        let end_s = outage.stretch.to_s.max(fault.injected_s).max(fault.elected_s().unwrap_or(0.0));
+        let only = outage.operation.filter(|kind| fault.lost_by_operation.keys().all(|lost| lost == kind));
+        let (begin_s, end_s) = fault.impact.unwrap_or((fault.asked_s, fault.injected_s));
+        let end_s = end_s.max(outage.stretch.to_s).max(fault.elected_s().unwrap_or(0.0));
         let (from_s, to_s) = fault.baseline.map_or((0.0, run.end_s()), |before| (before.from_s, before.to_s));
-        let usual = run.rows().due_between(from_s, to_s).iter().filter(|one| concerns(outage, one)).count();
+        let usual = run.rows().due_between(from_s, to_s).iter().filter(|one| concerns(only, one)).count();
         let rate = usual.max(1) as f64 / (to_s - from_s).max(1e-3);
-        let margin_s = ((end_s - fault.asked_s) * 0.6).max(MARGIN_REQUESTS / rate).max(0.01);
-        let range = (
-            (fault.asked_s - margin_s).max(0.0),
-            (end_s + 2.0 * margin_s).min(run.end_s()).max(end_s + 1e-3),
-        );
-        Self { run, fault, outage, rate, range }
+        let margin_s = ((end_s - begin_s) * 0.3).max(MARGIN_REQUESTS / rate).max(0.01);
+        let range =
+            ((begin_s - margin_s).max(0.0), (end_s + 2.0 * margin_s).min(run.end_s()).max(end_s + 1e-3));
+        Self { run, fault, outage, only, rate, range }
     }
 
     fn draw(&self, drawing: &mut Drawing, y: f64) {
@@ -153,14 +167,34 @@ impl<'a> View<'a> {
         let y = self.lanes(drawing, x, y + 28.0);
         let y = self.throughput(drawing, x, y + 26.0);
         let bottom = self.latency(drawing, x, y + 28.0);
-        let (unit, per_s) = if self.range.1 - self.range.0 < 5.0 { ("ms", 1e3) } else { ("s", 1.0) };
-        let [from, to] = [self.range.0, self.range.1].map(|at_s| (at_s - self.fault.asked_s) * per_s);
-        let label = format!("time since the {} was requested ({unit})", self.fault.kind);
-        plot::time_axis(drawing, &Scale::linear((from, to), (LEFT, RIGHT)), bottom, &label);
+        let range = (self.since(self.range.0), self.since(self.range.1));
+        plot::time_axis(drawing, &Scale::linear(range, (LEFT, RIGHT)), bottom, &self.axis());
         drawing.height = bottom + 50.0;
     }
 
-    /// The outages, the parts of the failover, and the leaders. Returns the lower edge.
+    /// The unit of the time axis, and how many of it make a second.
+    fn unit(&self) -> (&'static str, f64) {
+        if self.range.1 - self.range.0 < 3.0 { ("ms", 1e3) } else { ("s", 1.0) }
+    }
+
+    fn axis(&self) -> String {
+        format!("time since the {} was requested ({})", self.fault.kind, self.unit().0)
+    }
+
+    /// A time of the run as a value of that axis.
+    fn since(&self, at_s: f64) -> f64 {
+        (at_s - self.fault.asked_s) * self.unit().1
+    }
+
+    /// Begins to note the points of a panel.
+    fn panel<'d>(&self, drawing: &'d mut Drawing, y: Axis) -> &'d mut Panel {
+        let panel = drawing.panel(linear(self.axis()), y);
+        let span = |(_, to_s)| (words::impact(self.fault), (self.since(self.effect_s()), self.since(to_s)));
+        panel.spans.extend(self.fault.impact.map(span));
+        panel
+    }
+
+    /// The impact, the outages, the parts of the failover, and the leaders. Returns the lower edge.
     fn lanes(&self, drawing: &mut Drawing, x: Scale, y: f64) -> f64 {
         let (fault, phases) = (self.fault, self.fault.phases());
         let ink = |part| match part {
@@ -190,17 +224,24 @@ impl<'a> View<'a> {
                 top += LANE;
             }
         };
+        let impact = |(_, to_s)| (self.effect_s(), to_s, palette::FAILED, words::impact(fault));
+        lane(drawing, "impact", Vec::from_iter(fault.impact.map(impact)));
         let outages = std::iter::once(&fault.unavailable).chain(fault.later_outage());
         let outages = outages.filter(|one| !one.nobody_waited() && one.stretch.from_s < self.range.1);
         let outages = outages
             .map(|one| (one.stretch.from_s, one.stretch.to_s, palette::DOWNTIME, words::unavailable(one)));
         lane(drawing, "downtime", outages.collect());
+        // The downtime is drawn as its lower bound, so the election within it cannot be longer.
+        let last_s =
+            if fault.is_down_for_election() { fault.unavailable.stretch.to_s } else { f64::INFINITY };
+        let first_s = if last_s.is_finite() { fault.unavailable.stretch.from_s } else { self.effect_s() };
+        let within = |at_s: f64| at_s.max(first_s).min(last_s);
         lane(
             drawing,
             "phases",
             phases
                 .iter()
-                .map(|one| (one.from_s.max(self.effect_s()), one.to_s, ink(one.part), String::new()))
+                .map(|one| (within(one.from_s), within(one.to_s), ink(one.part), String::new()))
                 .collect(),
         );
         lane(drawing, "leader", self.leaders());
@@ -274,7 +315,7 @@ impl<'a> View<'a> {
             .rows()
             .due_between(from_s - longest_s, to_s)
             .iter()
-            .filter(|one| concerns(self.outage, one))
+            .filter(|one| concerns(self.only, one))
         {
             let at_s = operation.done_s().unwrap_or(operation.due_s());
             let place = edges.partition_point(|edge| *edge <= at_s).checked_sub(1);
@@ -292,7 +333,7 @@ impl<'a> View<'a> {
         let mut legend = Vec::from_iter(seen.map(|kind| (Mark::Fill, outcome_ink(kind), kind.name())));
         legend.push((Mark::Dashes, palette::OFFERED, "offered before the fault"));
         legend.extend(self.healed_s().map(|_| (Mark::Dashes, palette::FAULT, "healed")));
-        let what = self.outage.operation.map_or("requests".to_owned(), |kind| {
+        let what = self.only.map_or("requests".to_owned(), |kind| {
             plot::shortened(
                 &format!("{} requests", self.run.scenario.operation_name(kind)),
                 13.0,
@@ -307,6 +348,9 @@ impl<'a> View<'a> {
         plot.linear_grid(drawing, 4, plot::count);
         self.mark_fault(drawing, &plot);
         timeline::stack(drawing, &plot, &columns);
+        timeline::note_outcomes(self.panel(drawing, linear("responses/s")), &columns, |at_s| {
+            self.since(at_s)
+        });
         drawing.dashes(
             &[plot.at(self.range.0, self.rate), plot.at(self.range.1, self.rate)],
             (6.0, 3.5),
@@ -327,7 +371,7 @@ impl<'a> View<'a> {
         let seen = self.run.rows().due_between(self.range.0, self.range.1);
         let every = seen.len().div_ceil(MAX_POINTS).max(1);
         let points = seen.iter().step_by(every).filter_map(|one| Some((one, milliseconds(one.wait_ns()?))));
-        let (own, others): (Vec<_>, Vec<_>) = points.partition(|(one, _)| concerns(self.outage, one));
+        let (own, others): (Vec<_>, Vec<_>) = points.partition(|(one, _)| concerns(self.only, one));
         let outcomes =
             OutcomeKind::ALL.into_iter().filter(|kind| own.iter().any(|(one, _)| one.outcome == *kind));
         let mut legend = Vec::from_iter(outcomes.map(|kind| (Mark::Dot, outcome_ink(kind), kind.name())));
@@ -342,6 +386,12 @@ impl<'a> View<'a> {
         let plot = Plot { x, y: Scale::logarithmic(bounds, (y + 12.0 + HEIGHT, y + 12.0)) };
         plot.decade_grid(drawing, duration);
         self.mark_fault(drawing, &plot);
+        let panel = self.panel(drawing, logarithmic("latency of each request, when it was due (ms)"));
+        panel.is_scatter = true;
+        for kind in OutcomeKind::ALL {
+            let all = own.iter().chain(&others).filter(|(one, _)| one.outcome == kind);
+            panel.add(kind.name(), all.map(|(one, ms)| (self.since(one.due_s()), *ms)));
+        }
         let radius = if own.len() > 400 { 2.0 } else { 3.5 };
         others.iter().for_each(|(one, ms)| drawing.dot(plot.at(one.due_s(), *ms), 2.0, palette::OTHERS));
         own.iter()
@@ -351,8 +401,8 @@ impl<'a> View<'a> {
     }
 }
 
-fn concerns(outage: &Unavailable, operation: &Operation) -> bool {
-    outage.operation.is_none_or(|kind| kind == operation.kind)
+fn concerns(only: Option<OperationId>, operation: &Operation) -> bool {
+    only.is_none_or(|kind| kind == operation.kind)
 }
 
 /// A bar of a lane, with its label if that fits into it.

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_drawing::{
+    data::linear,
     drawing::{Anchor, Drawing},
     palette,
 };
 use loadgen_record::quantity::{counted, rate};
 
 use super::{
-    line::{Line, brief, draw_spread, extremes, method, spread},
+    line::{Line, brief, draw_spread, extremes, method, point, spread},
     overlay::heading,
     plot::{self, LEFT, Plot, RIGHT},
     scale::{Scale, round_up},
@@ -55,7 +56,7 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
     for line in lines.iter().filter(|line| throughput(line).is_some()) {
         series.entry(brief(line.settings.iter().filter(|(key, _)| *key != size_key))).or_default().push(line);
     }
-    let series = Vec::from_iter(series.into_iter().take(palette::RUNS.len()));
+    let mut series = Vec::from_iter(series.into_iter().take(palette::RUNS.len()));
     let labels = series.iter().filter(|(name, _)| !name.is_empty());
     let labels = Vec::from_iter(
         labels.map(|(name, _)| format!("{name}{}", if has_workers { ", and workers" } else { "" })),
@@ -82,8 +83,16 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
     plot.linear_grid(&mut drawing, 5, plot::count);
     plot.frame(&mut drawing);
     let (mut values, mut falling) = (Vec::new(), Vec::new());
-    for (place, (_, mut own)) in series.into_iter().enumerate() {
+    let label = if has_workers { "number of nodes, workers included" } else { "number of nodes" };
+    let panel = drawing.panel(linear(label), linear("throughput (successes/s)"));
+    for (name, own) in &mut series {
         own.sort_by_key(|line| nodes(line));
+        panel.add(
+            &*name,
+            own.iter().filter_map(|one| Some(point(nodes(one).into(), one.headline_throughput()?))),
+        );
+    }
+    for (place, (_, own)) in series.into_iter().enumerate() {
         let (ink, mut curve) = (palette::run(place), Vec::new());
         for (line, figure) in own.into_iter().filter_map(|line| Some((line, line.headline_throughput()?))) {
             let at = plot.at(nodes(line).into(), figure.value());
@@ -115,7 +124,6 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
         drawing.line(vec![(x, bottom), (x, bottom + 5.0)], 1.0, palette::FRAME);
         drawing.say(size.to_string(), (x, bottom + 19.0), Anchor::Middle, palette::QUIET);
     }
-    let label = if has_workers { "number of nodes, workers included" } else { "number of nodes" };
     drawing.say(label, ((LEFT + RIGHT) / 2.0, bottom + 38.0), Anchor::Middle, palette::QUIET);
     drawing.height = bottom + 50.0;
     drawing

@@ -2,6 +2,7 @@
 
 use evaluation_analysis::{assessment::Assessment, failover::KindFigures};
 use evaluation_drawing::{
+    data::{linear, logarithmic},
     drawing::Drawing,
     palette::{self, Ink},
 };
@@ -25,6 +26,8 @@ pub const MARKS: [(&str, f64); 3] = [("median", 0.5), ("p99", 0.99), ("worst", 1
 
 /// A curve of a panel.
 pub struct Curve<'a> {
+    /// Its name in the table of points.
+    pub name: String,
     /// The values of the curve.
     pub values: &'a Distribution,
     /// The colour of the curve.
@@ -37,6 +40,8 @@ pub struct Curve<'a> {
 
 /// A panel with the curves of one type of fault.
 pub struct Panel<'a> {
+    /// The group of its faults.
+    pub kind: &'a str,
     /// The heading of the panel.
     pub title: String,
     /// The entries of the legend.
@@ -73,7 +78,8 @@ fn draw(kinds: &[KindFigures]) -> Option<Drawing> {
 /// `downtime after kill, 100 faults: median 12 ms, p99 45 ms, worst 51 ms`.
 fn result(kinds: &[KindFigures]) -> String {
     let sentences = kinds.iter().filter(|kind| is_drawn(kind)).map(|kind| {
-        let marks = MARKS.map(|(name, q)| format!("{name} {}", at(&kind.unavailable, q)));
+        let marks =
+            Vec::from_iter(marks(&kind.unavailable).map(|(name, _, ms)| format!("{name} {}", words(ms))));
         format!("{}, {} faults: {}", kind.kind, kind.faults, marks.join(", "))
     });
     format!("downtime after {}", Vec::from_iter(sentences).join("; "))
@@ -87,22 +93,31 @@ fn panel(kind: &KindFigures) -> Panel<'_> {
         };
         (mark, ink, text)
     };
-    let mut legend = vec![entry(Mark::Line, palette::DOWNTIME, "downtime", &kind.unavailable)];
-    let mut curves = vec![Curve {
-        values: &kind.unavailable,
-        ink: palette::DOWNTIME,
-        dashed: false,
-        marks: Some(String::new()),
-    }];
-    if kind.noise.count() > 0 {
-        legend.push(entry(Mark::Dashes, palette::QUIET, "baseline", &kind.noise));
-        curves.push(Curve { values: &kind.noise, ink: palette::QUIET, dashed: true, marks: None });
+    let (mut legend, mut curves) = (Vec::new(), Vec::new());
+    for (name, values, ink) in [
+        ("downtime, at least", &kind.unavailable, palette::DOWNTIME),
+        ("noise", &kind.noise, palette::QUIET),
+        ("election, at least", &kind.elect_at_least, palette::PHASES[1]),
+    ] {
+        let dashed = !curves.is_empty();
+        if values.count() > 0 {
+            legend.push(entry(if dashed { Mark::Dashes } else { Mark::Line }, ink, name, values));
+            curves.push(Curve {
+                name: name.to_owned(),
+                values,
+                ink,
+                dashed,
+                marks: (!dashed).then(String::new),
+            });
+        }
     }
-    if kind.elect.count() > 0 {
-        legend.push(entry(Mark::Dashes, palette::PHASES[1], "election, at most", &kind.elect));
-        curves.push(Curve { values: &kind.elect, ink: palette::PHASES[1], dashed: true, marks: None });
+    Panel {
+        kind: &kind.kind,
+        title: format!("{}: {} faults", kind.kind, kind.faults),
+        legend,
+        curves,
+        medians: Vec::new(),
     }
-    Panel { title: format!("{}: {} faults", kind.kind, kind.faults), legend, curves, medians: Vec::new() }
 }
 
 /// Draws panels over a common axis, starting at `top`. Returns the height of the drawing.
@@ -135,63 +150,64 @@ fn chart(drawing: &mut Drawing, y: f64, panel: &Panel<'_>, x: Scale) -> f64 {
         drawing.line(vec![plot.at(*low, 50.0), plot.at(*high, 50.0)], 6.0, ink.thin(0.4));
     }
     for curve in &panel.curves {
-        let points = steps(curve.values, &plot);
+        let points =
+            Vec::from_iter(steps(curve.values, x.values().1).into_iter().map(|(x, y)| plot.at(x, y)));
         if curve.dashed {
             drawing.dashes(&points, (6.0, 3.5), 1.6, curve.ink);
         } else {
             drawing.line(points, 2.2, curve.ink);
         }
         if curve.marks.is_some() {
-            for (_, q) in MARKS {
-                if let Some(value) = curve.values.quantile(q).filter(|value| value.is_finite()) {
-                    drawing.dot(plot.at(value, q * 100.0), 4.5, curve.ink);
-                }
+            for (_, q, ms) in marks(curve.values).filter(|(.., ms)| ms.is_finite()) {
+                drawing.dot(plot.at(ms, q * 100.0), 4.5, curve.ink);
             }
         }
     }
     plot.frame(drawing);
+    let noted = drawing
+        .panel(logarithmic("duration (ms)"), linear(format!("{}: share of the faults (%)", panel.kind)));
+    for curve in &panel.curves {
+        noted.add(&curve.name, steps(curve.values, x.values().1));
+    }
     top + HEIGHT
 }
 
 /// The marks of a curve, as far as they exist.
 fn notes(curve: &Curve<'_>) -> Vec<Note> {
     let Some(before) = &curve.marks else { return Vec::new() };
-    let note = |(name, q)| {
-        let value = curve.values.quantile(q).filter(|value| value.is_finite())?;
-        let text = format!("{before}{name} {}", at(curve.values, q));
-        Some(Note { from: value, to: value, text, bracket: false, ink: curve.ink })
+    let note = |(name, _, ms): (&str, f64, f64)| Note {
+        from: ms,
+        to: ms,
+        text: format!("{before}{name} {}", time(ms)),
+        bracket: false,
+        ink: curve.ink,
     };
-    // Of a few faults, only the median says anything.
-    MARKS
-        .into_iter()
-        .take(if curve.values.count() < LEAST { 1 } else { MARKS.len() })
-        .filter_map(note)
-        .collect()
+    marks(curve.values).filter(|(.., ms)| ms.is_finite()).map(note).collect()
 }
 
-/// A quantile in words.
-fn at(values: &Distribution, q: f64) -> String {
-    match values.quantile(q) {
-        None => "–".to_owned(),
-        Some(value) if value.is_infinite() => "never ended".to_owned(),
-        Some(value) => time(value),
-    }
+/// The quantiles of which there are enough faults, with their values. Of a few, only the median says anything.
+fn marks(values: &Distribution) -> impl Iterator<Item = (&'static str, f64, f64)> {
+    let marks = MARKS.into_iter().take(if values.count() < LEAST { 1 } else { MARKS.len() });
+    marks.filter_map(|(name, q)| Some((name, q, values.supported_quantile(q)?)))
 }
 
-/// The steps of a curve, from 0 to the part that ended. If some did not end, it continues to the right edge.
-fn steps(values: &Distribution, plot: &Plot) -> Vec<(f64, f64)> {
-    let (_, right) = plot.x.values();
+fn words(ms: f64) -> String {
+    if ms.is_finite() { time(ms) } else { "never ended".to_owned() }
+}
+
+/// The steps of a curve, from 0 to the percentage that ended. If some did not end, it continues to `right`.
+fn steps(values: &Distribution, right: f64) -> Vec<(f64, f64)> {
     let count = values.count() as f64;
     let mut points = Vec::with_capacity(2 * values.count() + 1);
     let mut part = 0.0;
     for (place, &value) in values.sorted().iter().enumerate() {
         if value.is_infinite() {
-            points.push(plot.at(right, part));
+            points.push((right, part));
             break;
         }
-        points.push(plot.at(value, part));
+        points.push((value, part));
         part = (place + 1) as f64 / count * 100.0;
-        points.push(plot.at(value, part));
+        points.push((value, part));
     }
     points
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use evaluation_analysis::failover::Failover;
 use evaluation_drawing::{
+    data::logarithmic,
     drawing::{Anchor, Drawing},
     palette,
 };
@@ -30,6 +31,12 @@ pub(super) fn lanes(drawing: &mut Drawing, all: &[Execution], faults: &[Failover
         (Mark::Fill, palette::FAILED, "failed"),
     ];
     plot::heading(drawing, y + 36.0, "Commands and checks", &legend);
+    let panel = plot::over_time(drawing, logarithmic("duration of commands and checks (ms)"), faults);
+    panel.is_scatter = true;
+    for name in BTreeSet::from_iter(all.iter().map(|one| &one.name)).into_iter().take(MAX_LANES) {
+        let own = all.iter().filter(|one| one.name == *name);
+        panel.add(name, own.map(|one| (one.from_s, (one.to_s - one.from_s) * 1e3)));
+    }
     let mut top = y + 48.0;
     for name in BTreeSet::from_iter(all.iter().map(|one| &one.name)).into_iter().take(MAX_LANES) {
         plot::shade(drawing, &Plot { x, y: Scale::linear((0.0, 1.0), (top + HEIGHT, top)) }, &[], faults);

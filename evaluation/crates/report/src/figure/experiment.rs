@@ -3,6 +3,7 @@
 
 use evaluation_analysis::{assessment::Assessment, curve::Repeated};
 use evaluation_drawing::{
+    data::linear,
     drawing::Drawing,
     palette::{self, Ink},
 };
@@ -112,9 +113,9 @@ pub(super) fn of_run(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
         evenness: load.evenness(),
         ..Line::default()
     }];
-    let goodput = throughput::result(&lines).and_then(|result| {
+    let throughput = throughput::result(&lines).and_then(|result| {
         let drawing = throughput::draw(&lines, &result)?;
-        Some(Sketch::new("goodput", format!("Throughput, errors and latency by load: {result}."), drawing))
+        Some(Sketch::new("throughput", format!("Throughput, errors and latency by load: {result}."), drawing))
     });
     let shares = shares::result(&lines).filter(|_| load.is_mostly_tasks()).map(|result| {
         Sketch::new(
@@ -123,7 +124,7 @@ pub(super) fn of_run(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
             shares::draw(&lines, &result),
         )
     });
-    goodput.into_iter().chain(shares).collect()
+    throughput.into_iter().chain(shares).collect()
 }
 
 /// The types of faults that any combination had.
@@ -188,16 +189,16 @@ fn label(line: &Line) -> String {
 }
 
 /// The distributions of each type of fault. Even a few faults show a large difference.
-fn outages(lines: &[Line], result: &str) -> Drawing {
-    let panel = |kind: &String| {
+fn outages<'a>(lines: &'a [Line], result: &str) -> Drawing {
+    let panel = |kind: &'a String| {
         let title = format!("{kind}: downtime, lower bound");
-        let mut panel = Panel { title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
+        let mut panel = Panel { kind, title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
         for (place, line) in lines.iter().enumerate() {
             let Some(values) = line.outages.get(kind).filter(|values| values.count() > 0) else { continue };
             let ink = palette::run(place);
             panel.legend.push((Mark::Line, ink, format!("{} (n = {})", line.letter, values.count())));
             let marks = Some(format!("{} ", line.letter));
-            panel.curves.push(Curve { values, ink, dashed: false, marks });
+            panel.curves.push(Curve { name: line.name(), values, ink, dashed: false, marks });
             let interval =
                 line.medians.get(kind).filter(|_| line.runs >= MIN_RUNS || values.count() >= MANY_FAULTS);
             panel.medians.extend(interval.and_then(|median| median.bounds).map(|ends| (ends, ink)));
@@ -233,6 +234,7 @@ fn outages(lines: &[Line], result: &str) -> Drawing {
         })),
     );
     ecdf::stack(&mut drawing, y + 32.0, &panels);
+    drawing.panels.iter_mut().for_each(|panel| panel.x.name = "downtime, at least (ms)".to_owned());
     drawing
 }
 
@@ -255,17 +257,22 @@ fn tasks(lines: &[Line]) -> Option<Drawing> {
     for line in lines {
         let names: Vec<String> = line.tasks.iter().map(|node| format!("n{}", node.node)).collect();
         let names = names.iter().enumerate();
-        let legend: Vec<(Mark, Ink, &str)> =
-            names.map(|(place, name)| (Mark::Line, palette::node(place), name.as_str())).collect();
+        let legend: Vec<(Mark, Ink, &str)> = names
+            .map(|(place, name)| (plot::node_mark(place), palette::node(place), name.as_str()))
+            .collect();
         plot::heading(&mut drawing, y, &plot::shortened(&label(line), 13.0, true, 440.0), &legend);
         let top = y + 12.0;
         let plot = Plot { x, y: Scale::linear((0.0, most.max(4.0)), (top + LOW, top)) };
         plot.linear_grid(&mut drawing, 3, |value| thousands(value as u64));
         for (place, node) in line.tasks.iter().enumerate() {
             for piece in node.tasks.chunk_by(|one, next| next.0 - one.0 <= super::nodes::GAP_S) {
-                let mut points = piece.iter().map(|(at_s, tasks)| plot.at(*at_s, *tasks)).collect();
-                drawing.piece(&mut points, 1.4, palette::node(place));
+                let points = piece.iter().map(|(at_s, tasks)| plot.at(*at_s, *tasks)).collect();
+                plot::node_line(&mut drawing, points, 1.4, place);
             }
+        }
+        let panel = plot::over_time(&mut drawing, linear(format!("seals at a node: {}", line.name())), &[]);
+        for node in &line.tasks {
+            panel.add(format!("n{}", node.node), node.tasks.iter().copied());
         }
         plot.frame(&mut drawing);
         y = top + LOW + 30.0;

@@ -7,6 +7,7 @@ use evaluation_analysis::{
     series::BUCKET_S,
 };
 use evaluation_drawing::{
+    data::{Point, logarithmic},
     drawing::Drawing,
     palette::{self, Ink},
 };
@@ -50,6 +51,10 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
     plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
     cells(drawing, &plot, &map);
     marks(drawing, &plot, &map);
+    let panel = plot::over_time(drawing, logarithmic("latency (ms)"), &assessment.failovers);
+    for (line, label, _) in &lines {
+        panel.add(label.clone().unwrap_or_default(), line.iter().flat_map(points));
+    }
     for (line, _, ink) in &lines {
         if let Some(line) = line {
             quantile_line(drawing, &plot, line, 4.0, palette::PAPER);
@@ -143,4 +148,9 @@ pub fn quantile_line(drawing: &mut Drawing, plot: &Plot, line: &QuantileLine, wi
         }
     }
     drawing.piece(&mut piece, width, ink);
+}
+
+/// The points of such a line.
+pub fn points(line: &QuantileLine) -> impl Iterator<Item = Point> {
+    line.points().map(|(at_s, ms)| (at_s, ms.unwrap_or(f64::NAN)).into())
 }

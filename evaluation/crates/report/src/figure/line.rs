@@ -6,7 +6,7 @@ use evaluation_analysis::{
     curve::{Curve, Repeated},
     inference::Interval,
 };
-use evaluation_drawing::{drawing::Drawing, palette::Ink};
+use evaluation_drawing::{data::Point, drawing::Drawing, palette::Ink};
 use loadgen_record::{quantity::counted, statistics::Distribution};
 
 /// With fewer runs, an interval is so wide that it hides the result. The runs themselves are drawn instead.
@@ -117,6 +117,11 @@ pub(super) fn method(lines: &[Line]) -> String {
         MIN_RUNS.. => format!("means of {}, with 95 % intervals", counted(runs as u64, "run")),
         _ => format!("means of {}; small dots are the runs", counted(runs as u64, "run")),
     }
+}
+
+/// A figure as a point of a plot, with its interval if that is drawn.
+pub(super) fn point(x: f64, figure: &Repeated) -> Point {
+    Point { x, y: figure.value(), interval: figure.interval.bounds.filter(|_| figure.runs.len() >= MIN_RUNS) }
 }
 
 /// What is drawn of a figure besides its mean: the ends of its interval, or its runs.

@@ -2,6 +2,7 @@
 
 use evaluation_analysis::assessment::Assessment;
 use evaluation_drawing::{
+    data::logarithmic,
     drawing::Drawing,
     palette::{self, Ink},
 };
@@ -69,6 +70,14 @@ pub fn lane(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, 
     }
     for (left, right) in marks {
         drawing.rect(left, top - MARKS, right, top - 1.0, palette::QUIET);
+    }
+    let panel = plot::over_time(drawing, logarithmic("host latency (ms)"), &[]);
+    panel.is_minor = true;
+    for (columns, (_, _, name)) in longest.iter().zip(PROBES) {
+        panel.add(
+            name,
+            columns.iter().zip(0..).filter_map(|(ms, at)| Some(((f64::from(at) + 0.5) * width_s, (*ms)?))),
+        );
     }
     for (columns, (_, ink, _)) in longest.iter().zip(PROBES) {
         for (place, ms) in columns.iter().enumerate() {

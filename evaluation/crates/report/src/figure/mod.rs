@@ -13,6 +13,7 @@ mod line;
 mod machine;
 mod nodes;
 mod overlay;
+mod paper;
 mod percentiles;
 mod plot;
 mod quota;
@@ -33,12 +34,29 @@ pub use line::{DowntimeContext, Line, NodeTasks};
 pub use overlay::Trace;
 pub use paint::PaintError;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use evaluation_analysis::{assessment::Assessment, findings::Rule};
-use evaluation_drawing::{drawing, paint, palette};
+use evaluation_drawing::{
+    drawing,
+    paint::{self, Canvas},
+    palette,
+};
 use loadgen_record::read::{RunDirectory, parallel};
 
 /// The height of a line of text under a drawing, pixels.
 const CAVEAT_HEIGHT: f64 = 24.0;
+
+static FOR_PAPER: AtomicBool = AtomicBool::new(false);
+
+/// Makes all reports of this process also write their plots for a column of a paper.
+pub fn write_for_paper() {
+    FOR_PAPER.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_for_paper() -> bool {
+    FOR_PAPER.load(Ordering::Relaxed)
+}
 
 /// A painted figure.
 #[derive(Debug, Clone)]
@@ -53,6 +71,27 @@ pub struct Figure {
     pub png: Vec<u8>,
     /// The figure as SVG.
     pub svg: String,
+}
+
+impl Figure {
+    /// Its points as CSV.
+    pub(crate) fn csv(&self) -> String {
+        let rows = self.drawing.panels.iter().flat_map(|panel| {
+            let points =
+                panel.series.iter().flat_map(|one| one.points.iter().map(|point| (&one.name, point)));
+            points.map(|(name, point)| {
+                let (low, high) = point.interval.unzip();
+                let [x, y, low, high] = [Some(point.x), Some(point.y), low, high].map(crate::narrow::digits);
+                [panel.x.name.clone(), panel.y.name.clone(), name.clone(), x, y, low, high]
+            })
+        });
+        crate::csv::table(["x_axis", "y_axis", "series", "x", "y", "y_low", "y_high"], rows)
+    }
+
+    /// The same points for a column of a paper.
+    pub(crate) fn for_paper(&self) -> Result<Self, PaintError> {
+        Sketch::new(&self.name, &self.caption, paper::draw(&self.drawing)).paint(Canvas::COLUMN)
+    }
 }
 
 /// A figure that is yet to be painted.
@@ -70,13 +109,37 @@ impl Sketch {
     /// The same figure with a caveat, under the drawing and in the caption.
     fn with_caveat(mut self, caveat: Option<&str>) -> Self {
         if let Some(caveat) = caveat {
-            self.drawing.height += CAVEAT_HEIGHT;
-            let at = (drawing::WIDTH / 2.0, self.drawing.height - CAVEAT_HEIGHT / 2.0);
-            self.drawing.say(caveat, at, drawing::Anchor::Middle, palette::TEXT);
+            self.add_footer(caveat);
+            self.drawing.remarks.push(caveat.to_owned());
             self.caption += &format!(" Measured in a {caveat}.");
         }
         self
     }
+
+    fn add_footer(&mut self, text: &str) {
+        self.drawing.height += CAVEAT_HEIGHT;
+        let at = (drawing::WIDTH / 2.0, self.drawing.height - CAVEAT_HEIGHT / 2.0);
+        let text = plot::shortened(text, 12.0, false, plot::RIGHT - plot::LEFT);
+        self.drawing.say(text, at, drawing::Anchor::Middle, palette::TEXT);
+    }
+
+    fn paint(self, canvas: Canvas) -> Result<Figure, PaintError> {
+        let Self { name, caption, mut drawing } = self;
+        drawing.clear_labels();
+        let (png, svg) = (paint::png(&drawing, canvas)?, paint::svg(&drawing, canvas)?);
+        Ok(Figure { name, caption, drawing, png, svg })
+    }
+}
+
+/// How the runs of an experiment were made.
+#[derive(Debug, Clone, Default)]
+pub struct Setting {
+    /// Their driver and machine, in words.
+    pub words: String,
+    /// Whether any was simulated.
+    pub is_simulated: bool,
+    /// A caveat about their latencies.
+    pub caveat: Option<&'static str>,
 }
 
 /// The figures that a module draws for a run: one, one for each of several faults, or none if there is nothing to show.
@@ -106,7 +169,7 @@ pub fn lead(assessment: &Assessment) -> &'static str {
     } else if faults.len() == 1 {
         "fault-0"
     } else if faults.is_empty() && assessment.curve().knee.is_some() {
-        "goodput"
+        "throughput"
     } else if faults.is_empty() && assessment.load.is_mostly_tasks() && assessment.load.evenness().is_some() {
         "shares"
     } else {
@@ -155,13 +218,16 @@ pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintEr
 }
 
 /// Draws and paints the figures that compare the combinations of an experiment. Those with a colour for each show up to
-/// [`MAX_TRACES`]. If there is a `caveat`, every figure has it.
+/// [`MAX_TRACES`]. Every figure names the `setting`.
 ///
 /// # Errors
 /// If one cannot be painted.
-pub fn experiment(lines: &[Line], caveat: Option<&str>) -> Result<Vec<Figure>, PaintError> {
-    let sketches = experiment::sketches(lines);
-    paint_all(sketches.into_iter().map(|sketch| sketch.with_caveat(caveat)))
+pub fn experiment(lines: &[Line], setting: &Setting) -> Result<Vec<Figure>, PaintError> {
+    paint_all(experiment::sketches(lines).into_iter().map(|mut sketch| {
+        sketch.add_footer(&setting.words);
+        sketch.drawing.remarks.extend(setting.is_simulated.then(|| "simulated".to_owned()));
+        sketch.with_caveat(setting.caveat)
+    }))
 }
 
 /// The maximum number of runs that can be distinguished by colour.
@@ -173,10 +239,7 @@ pub fn trace_colour(place: usize) -> String {
 }
 
 fn paint_all(sketches: impl IntoIterator<Item = Sketch>) -> Result<Vec<Figure>, PaintError> {
-    let paint = |Sketch { name, caption, drawing }: Sketch| {
-        Ok(Figure { png: paint::png(&drawing)?, svg: paint::svg(&drawing)?, name, caption, drawing })
-    };
-    sketches.into_iter().map(paint).collect()
+    sketches.into_iter().map(|sketch| sketch.paint(Canvas::SCREEN)).collect()
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use evaluation_analysis::{assessment::Assessment, failover::Failover};
 use evaluation_drawing::{
+    data::linear,
     drawing::Drawing,
     palette::{self, Ink},
 };
@@ -94,7 +95,7 @@ fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failove
     let legend: Vec<(Mark, Ink, &str)> = names
         .iter()
         .enumerate()
-        .map(|(place, name)| (Mark::Line, palette::node(place), name.as_str()))
+        .map(|(place, name)| (plot::node_mark(place), palette::node(place), name.as_str()))
         .collect();
     let last = samples.iter().map(|(sample, _)| sample.at_s).fold(run.end_s(), f64::max);
     let x = Scale::linear((0.0, last), (LEFT, RIGHT));
@@ -137,12 +138,17 @@ fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failove
             for piece in own.chunk_by(|one, next| next.0 - one.0 <= GAP_S) {
                 let highest =
                     piece.chunks(joined).filter_map(|some| some.iter().max_by(|a, b| a.1.total_cmp(&b.1)));
-                let mut points: Vec<(f64, f64)> =
-                    highest.map(|&(at_s, value)| plot.at(at_s, value)).collect();
-                drawing.piece(&mut points, 1.8, palette::node(place));
+                let points = highest.map(|&(at_s, value)| plot.at(at_s, value)).collect();
+                plot::node_line(&mut drawing, points, 1.8, place);
             }
         }
         plot.frame(&mut drawing);
+        let name = if unit == " MiB" { format!("{title} (MiB)") } else { title.to_owned() };
+        let panel = plot::over_time(&mut drawing, linear(name), failovers);
+        panel.is_minor = !PANELS[..2].iter().any(|main| main.title == title);
+        for (id, own) in ids.iter().zip(lines) {
+            panel.add(run.label(*id), own);
+        }
         y = top + HEIGHT + 40.0;
     }
     let bottom = y - 40.0;

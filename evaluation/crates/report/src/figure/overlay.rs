@@ -7,6 +7,7 @@ use evaluation_analysis::{
     series::BUCKET_S,
 };
 use evaluation_drawing::{
+    data::{linear, logarithmic},
     drawing::{Anchor, Drawing, Text},
     palette::{self, Ink},
 };
@@ -50,7 +51,7 @@ pub struct Trace<'a> {
     pub assessment: &'a Assessment,
 }
 
-/// Goodput, latency and faults of all runs on one time axis.
+/// Throughput, latency and faults of all runs on one time axis.
 pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
     let buckets = traces.iter().map(|t| t.assessment.series.len()).max().unwrap_or(1);
     let x = Scale::linear((0.0, buckets as f64 * BUCKET_S), (LEFT, RIGHT));
@@ -80,7 +81,7 @@ pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
     drawing
 }
 
-/// The distribution of *unavailable* and other figures over many faults of a kind, with one line for each run. Only for
+/// The distribution of downtime and other figures over many faults of a kind, with one line for each run. Only for
 /// kinds of
 /// which two runs have enough faults; `None` if there is none.
 pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
@@ -95,15 +96,28 @@ pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
         return None;
     }
     let panel = |name| {
-        let title = format!("{name}: downtime (solid), election (dashed)");
-        let mut panel = Panel { title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
+        let title = format!("{name}: downtime (solid), election (dashed), at least");
+        let mut panel =
+            Panel { kind: name, title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
         for (place, trace) in traces.iter().enumerate() {
             let Some(kind) = drawn(trace).find(|kind| kind.kind == name) else { continue };
             let ink = palette::run(place);
             let marks = Some(format!("{} ", trace.letter));
             panel.legend.push((Mark::Line, ink, format!("{} (n = {})", trace.letter, kind.faults)));
-            panel.curves.push(Curve { values: &kind.unavailable, ink, dashed: false, marks });
-            panel.curves.push(Curve { values: &kind.elect, ink, dashed: true, marks: None });
+            panel.curves.push(Curve {
+                name: format!("{} downtime", trace.letter),
+                values: &kind.unavailable,
+                ink,
+                dashed: false,
+                marks,
+            });
+            panel.curves.push(Curve {
+                name: format!("{} election", trace.letter),
+                values: &kind.elect_at_least,
+                ink,
+                dashed: true,
+                marks: None,
+            });
         }
         panel
     };
@@ -151,7 +165,11 @@ fn rates(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
     let heading = format!("Throughput (requests/s, per {})", duration(widest * 1e3));
     plot::heading(drawing, y, &heading, &legend);
     let corners = traces.first().map(|t| t.run.request_rate_corners(x.values().1)).unwrap_or_default();
-    let ceiling = timeline::ceiling(&corners, all().map(goodput));
+    let ceiling = timeline::ceiling(&corners, all().map(throughput));
+    let panel = plot::over_time(drawing, linear("throughput (successes/s)"), &[]);
+    for (trace, columns) in &series {
+        panel.add(&trace.label, columns.iter().map(|column| (column.middle_s(), throughput(column))));
+    }
     each(drawing, traces, y + 12.0, |drawing, place, top| {
         let (trace, columns) = &series[place];
         let plot = Plot { x, y: Scale::linear((0.0, ceiling), (top + HEIGHT, top)) };
@@ -161,18 +179,18 @@ fn rates(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
             // Answers after the end of the load are left out, because they do not show a rate.
             let end_s = other.run.end_s();
             let during = columns.iter().filter(|column| column.middle_s() < end_s);
-            let line = during.map(|column| plot.at(column.middle_s(), goodput(column)));
+            let line = during.map(|column| plot.at(column.middle_s(), throughput(column)));
             drawing.line(line.collect(), width, ink);
         }
         let scheduled: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
         drawing.dashes(&scheduled, (6.0, 3.5), 1.5, palette::OFFERED);
-        let rated = columns.iter().map(|column| (column, goodput(column), palette::run(place)));
+        let rated = columns.iter().map(|column| (column, throughput(column), palette::run(place)));
         timeline::bursts(drawing, &plot, rated);
         plot.frame(drawing);
     })
 }
 
-fn goodput(column: &Column) -> f64 {
+fn throughput(column: &Column) -> f64 {
     column.rate(OutcomeKind::Ok)
 }
 
@@ -202,6 +220,10 @@ fn latencies(
     plot::heading(drawing, y, &heading, &[]);
     let all = lines.iter().flatten().flat_map(|line| line.values.iter().flatten().copied());
     let bounds = logarithmic_bounds(all);
+    let panel = plot::over_time(drawing, logarithmic(format!("{name} latency (ms)")), &[]);
+    for (trace, line) in traces.iter().zip(&lines) {
+        panel.add(&trace.label, line.iter().flat_map(latency::points));
+    }
     each(drawing, traces, y + 14.0, |drawing, place, top| {
         let plot = Plot { x, y: Scale::logarithmic(bounds, (top + HEIGHT, top)) };
         plot.decade_grid(drawing, duration);
@@ -294,7 +316,7 @@ fn side_by_side(failovers: &[Failover]) -> Vec<Vec<&Failover>> {
     rows
 }
 
-/// Possible labels, such as `kill n2 · 8.2 s · 354 ms unavailable`, and shorter ones. None if there are many faults.
+/// Possible labels, such as `kill n2 · 8.2 s · 354 ms downtime`, and shorter ones. None if there are many faults.
 fn wordings(fault: &Failover, trace: &Trace<'_>) -> Vec<String> {
     if trace.assessment.failovers.len() > MANY_FAULTS {
         return Vec::new();

@@ -4,6 +4,7 @@
 
 use evaluation_analysis::{assessment::Assessment, failover::Failover};
 use evaluation_drawing::{
+    data::{linear, logarithmic},
     drawing::{Anchor, Drawing},
     palette::{self, Ink},
 };
@@ -157,6 +158,15 @@ pub fn chart(drawing: &mut Drawing, top: f64, parts: &[Part]) -> f64 {
     }
     for part in parts {
         drawing.line(curve(&part.latencies, &plot), 2.0, part.ink);
+    }
+    let panel = drawing.panel(linear("percentile, in nines (2 is p99)"), logarithmic("latency (ms)"));
+    for part in parts {
+        let steps = (0..=nines as u32 * 20).map(|step| f64::from(step) / 20.0);
+        let seen = steps.take_while(|nines| 10_f64.powf(*nines) <= part.latencies.count() as f64);
+        panel.add(
+            &part.name,
+            seen.filter_map(|x| Some((x, part.latencies.quantile_ms(1.0 - 10_f64.powf(-x))?))),
+        );
     }
     plot.frame(drawing);
     drawing.say("percentile", ((LEFT + RIGHT) / 2.0, top + HEIGHT + 38.0), Anchor::Middle, palette::QUIET);

@@ -2,6 +2,7 @@
 
 use evaluation_analysis::failover::Failover;
 use evaluation_drawing::{
+    data::{Axis, Panel, linear},
     drawing::{Anchor, Drawing, Text, WIDTH},
     font::text_width,
     palette::{self, Ink},
@@ -277,5 +278,26 @@ pub fn shade(drawing: &mut Drawing, plot: &Plot, warmups: &[(f64, f64)], failove
         if fault.healed_s.is_some() {
             plot.upright(drawing, to, true, palette::FAULT.thin(0.8));
         }
+    }
+}
+
+/// Begins to note the points of a panel over the time of a run with these faults.
+pub fn over_time<'a>(drawing: &'a mut Drawing, y: Axis, failovers: &[Failover]) -> &'a mut Panel {
+    let panel = drawing.panel(linear("time (s)"), y);
+    let span = |fault: &Failover| (fault.asked_s, fault.healed_s.unwrap_or(f64::INFINITY));
+    panel.spans.extend(failovers.iter().map(|fault| ("fault".to_owned(), span(fault))));
+    panel
+}
+
+/// The legend of a node's line. There are too many nodes for colours alone.
+pub fn node_mark(place: usize) -> Mark {
+    if place % palette::NODES.len() < palette::NODES.len() / 2 { Mark::Line } else { Mark::Dashes }
+}
+
+/// Draws a piece of that line.
+pub fn node_line(drawing: &mut Drawing, mut points: Vec<(f64, f64)>, width: f64, place: usize) {
+    match node_mark(place) {
+        Mark::Dashes if points.len() > 1 => drawing.dashes(&points, (6.0, 3.0), width, palette::node(place)),
+        _ => drawing.piece(&mut points, width, palette::node(place)),
     }
 }

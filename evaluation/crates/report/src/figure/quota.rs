@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use evaluation_analysis::assessment::Assessment;
 use evaluation_drawing::{
+    data::linear,
     drawing::{Anchor, Drawing, Text},
     palette,
 };
@@ -93,6 +94,12 @@ fn draw(grants: &Grants) -> Drawing {
         if begin > left + 2.0 && end < right - 3.0 && bottom - top > 13.0 {
             drawing.text(text);
         }
+    }
+    let panel = drawing.panel(linear("views granted"), linear("grants"));
+    for used in 0..columns {
+        let cells = grants.counts.iter().filter(|(cell, _)| cell.1 == used);
+        let points = cells.map(|(cell, count)| ((cell.0 * grants.step) as f64, *count as f64));
+        panel.add(format!("{} used", used * grants.step), points);
     }
     // Nothing can lie above this line: more used than granted.
     let stairs = (0..columns).flat_map(|column| {

@@ -1,13 +1,14 @@
 //! Each node's share of the seals, for each combination, with the evenness and the latency that this gave.
 
 use evaluation_drawing::{
+    data::linear,
     drawing::{Anchor, Drawing},
     palette,
 };
 use loadgen_record::quantity::time;
 
 use super::{
-    line::{Line, draw_spread, extremes, method, spread},
+    line::{Line, draw_spread, extremes, method, point, spread},
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, round_up},
 };
@@ -76,6 +77,10 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Drawing {
         }
         plot.frame(&mut drawing);
         y = bottom + 88.0;
+    }
+    let panel = drawing.panel(linear("node"), linear("share of the seals (%)"));
+    for line in lines {
+        panel.add(line.name(), line.shares.iter().map(|(node, share)| point(*node as f64, share)));
     }
     drawing.height = y + 12.0;
     drawing

@@ -2,6 +2,7 @@
 
 use evaluation_analysis::assessment::Assessment;
 use evaluation_drawing::{
+    data::{linear, logarithmic},
     drawing::{Anchor, Drawing},
     palette,
 };
@@ -71,6 +72,15 @@ fn draw(run: &RunDirectory) -> Option<Drawing> {
         drawing.line(vec![(max, at), (max, at + BAR)], 2.0, ink);
     }
     plot.frame(&mut drawing);
+    for (place, name) in ["p50 (ms)", "p99 (ms)", "max (ms)"].into_iter().enumerate() {
+        let panel = drawing.panel(linear("node"), logarithmic(name));
+        panel.is_minor = place > 0;
+        for stage in run.stage_names() {
+            let point =
+                |one: &StageSample| (one.node as f64, ms([one.p50_us, one.p99_us, one.max_us][place]));
+            panel.add(stage, run.of_stage(stage).map(point));
+        }
+    }
     plot::duration_axis(&mut drawing, &plot.x, y, "duration (log scale)");
     drawing.height = y + 50.0;
     Some(drawing)

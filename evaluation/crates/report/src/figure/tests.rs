@@ -56,12 +56,25 @@ fn says(figure: &Figure, words: &str) -> bool {
     texts(figure).iter().any(|text| text.text == words)
 }
 
-/// No text leaves the figure, no two touch, and nothing is painted over one.
+/// No text leaves the figure, no two touch, no line crosses one, and nothing is painted over one.
 fn assert_legible(figures: &[Figure]) {
     for figure in figures {
         for (i, shape) in figure.drawing.shapes.iter().enumerate() {
             let Shape::Text(text) = shape else { continue };
             let (left, right) = text.extent();
+            for shape in &figure.drawing.shapes {
+                let Shape::Line(points, ..) = shape else { continue };
+                let is_level = |y: f64| text.y - text.size * 0.7 < y && y < text.y;
+                let crosses = points.array_windows().any(|&[(x0, y0), (x1, y1)]| {
+                    let is_near = y0.min(y1) < text.y && y0.max(y1) > text.y - text.size;
+                    let mut along = (0..=50).map(|step| f64::from(step) / 50.0);
+                    is_near
+                        && along.any(|at| {
+                            is_level(y0 + at * (y1 - y0)) && (left..right).contains(&(x0 + at * (x1 - x0)))
+                        })
+                });
+                assert!(!crosses, "{}: a line crosses {:?}", figure.name, text.text);
+            }
             for later in &figure.drawing.shapes[i..] {
                 let Shape::Rect([l, t, r, b], ink) = later else { continue };
                 let apart = right <= *l || *r <= left || text.y <= *t || *b <= text.y - text.size * 0.5;
@@ -108,6 +121,33 @@ fn every_figure_is_painted_as_png_and_svg() {
         assert!(figure.svg.contains("<text"));
     }
     assert_legible(&figures);
+}
+
+#[test]
+fn every_figure_has_its_points_and_a_version_for_a_column() {
+    for figure in figures(&SyntheticRun::many_kills(11).run()) {
+        assert!(figure.csv().lines().count() > 2, "{}", figure.name);
+        assert!(!figure.caption.contains("p99") || figure.name != "ecdf", "{}", figure.caption);
+        let paper = figure.for_paper().unwrap();
+        let reader = png::Decoder::new(std::io::Cursor::new(&paper.png)).read_info().unwrap();
+        assert_eq!((reader.info().width, reader.info().pixel_dims.unwrap().xppu), (990, 11_811));
+        assert!(paper.svg.starts_with("<svg width=\"3.300in\""));
+        assert!(texts(&paper).iter().all(|text| !text.bold && text.extent().1 <= 396.0), "{}", paper.name);
+        assert_legible(&[paper]);
+    }
+}
+
+#[test]
+fn an_election_is_not_drawn_longer_than_its_downtime() {
+    let mut plan = SyntheticRun::many_kills(11);
+    // The driver confirms each kill late, and each leader comes just before the end of the outage.
+    for event in plan.events.iter_mut().filter(|event| event.event == EventKind::Fault) {
+        event.invoked_s -= 0.2;
+    }
+    let figures = figures(&plan.run());
+    let series = &figures[0].drawing.panels[0].series;
+    let steps = |name: &str| &series.iter().find(|one| one.name.starts_with(name)).unwrap().points;
+    assert!(steps("election").iter().zip(steps("downtime")).all(|(elect, down)| elect.x <= down.x));
 }
 
 #[test]
@@ -304,9 +344,9 @@ fn throughput_is_drawn_against_offered_load_if_several_rates_were_measured() {
     };
     assert_eq!(drawn(&[400.0, 400.0]).1, "timeline", "the warm-up does not count");
     let (figures, lead) = drawn(&[400.0, 800.0, 1200.0]);
-    assert_eq!((figures[0].name.as_str(), lead), ("goodput", "goodput"));
+    assert_eq!((figures[0].name.as_str(), lead), ("throughput", "throughput"));
     assert!(texts(&figures[0])[0].text.ends_with("knee at least 1,200/s"), "{}", figures[0].caption);
-    keep("goodput", &figures);
+    keep("throughput", &figures);
     assert_legible(&figures);
 }
 
@@ -386,7 +426,7 @@ fn runs_are_laid_over_one_another_each_with_its_name_its_colour_and_its_faults()
         figure.drawing.shapes.iter().filter(is_line).count()
     };
     for ink in [palette::run(0), palette::run(1)] {
-        assert!(lines(&figures[0], ink) >= 3, "goodput, p99, p50");
+        assert!(lines(&figures[0], ink) >= 3, "throughput, p99, p50");
         assert_eq!(lines(&figures[1], ink), 1);
     }
 }

@@ -2,18 +2,21 @@
 
 use evaluation_analysis::curve::{Point, Repeated};
 use evaluation_drawing::{
+    data::{Axis, linear, logarithmic},
     drawing::{Anchor, Drawing},
     palette,
 };
 use loadgen_record::quantity::{duration, rate, time};
 
 use super::{
-    line::{Line, draw_spread, extremes, method, spread},
+    line::{Line, draw_spread, extremes, method, point, spread},
     overlay::heading,
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, linear_ticks, logarithmic_bounds, round_up},
 };
 
+const OFFERED: &str = "offered load (requests/s)";
+const THROUGHPUT: &str = "throughput (successes/s)";
 /// The height of the panels on the left together, and of that of the errors.
 const HEIGHT: f64 = 330.0;
 const ERRORS: f64 = 66.0;
@@ -93,7 +96,13 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
     plot::heading_between(&mut drawing, (LEFT, MIDDLE.0), y, "Throughput (successes/s)", &legend);
     plot.linear_grid(&mut drawing, 5, plot::count);
     drawing.dashes(&[plot.at(0.0, 0.0), plot.at(offered, offered)], (6.0, 3.5), 1.5, palette::OFFERED);
-    curves(&mut drawing, &plot, lines, |point, _| point.offered, |point| Some(&point.throughput));
+    curves(
+        &mut drawing,
+        (&plot, [linear(OFFERED), linear(THROUGHPUT)], false),
+        lines,
+        |point, _| point.offered,
+        |point| Some(&point.throughput),
+    );
     for (place, line) in lines.iter().enumerate() {
         let Some(kept) = line.curve.knee.and_then(|knee| knee.kept) else { continue };
         let nearest =
@@ -118,8 +127,14 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
     drawing.head(title, (LEFT, bottom - ERRORS - 10.0), 13.0);
     let plot = Plot { x, y: Scale::linear((0.0, round_up(errors.max(1.0), 2)), (bottom, bottom - ERRORS)) };
     plot.linear_grid(&mut drawing, 2, |percent| format!("{} %", plot::plain(percent)));
-    curves(&mut drawing, &plot, lines, |point, _| point.offered, |point| point.errors.as_ref());
-    axis(&mut drawing, &x, bottom, "offered load (requests/s)");
+    curves(
+        &mut drawing,
+        (&plot, [linear(OFFERED), linear("errors (%)")], errors == 0.0),
+        lines,
+        |point, _| point.offered,
+        |point| point.errors.as_ref(),
+    );
+    axis(&mut drawing, &x, bottom, OFFERED);
 
     let x = Scale::linear((0.0, round_up(achieved, 8)), (MIDDLE.1, RIGHT));
     type Latency = fn(&Point) -> Option<&Repeated>;
@@ -137,9 +152,10 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
                 of(point).is_some_and(|latency| latency.runs.len() == point.throughput.runs.len());
             run.filter(|_| are_paired).map_or(point.throughput.value(), |run| point.throughput.runs[run])
         };
-        curves(&mut drawing, &plot, lines, achieved, of);
+        let axes = [linear(THROUGHPUT), logarithmic(format!("{name} latency (ms)"))];
+        curves(&mut drawing, (&plot, axes, name == "p50"), lines, achieved, of);
     }
-    axis(&mut drawing, &x, bottom, "throughput (successes/s)");
+    axis(&mut drawing, &x, bottom, THROUGHPUT);
     drawing.height = bottom + 50.0;
     Some(drawing)
 }
@@ -147,16 +163,18 @@ pub(super) fn draw(lines: &[Line], result: &str) -> Option<Drawing> {
 /// A line for each combination, in the order of the offered loads.
 fn curves(
     drawing: &mut Drawing,
-    plot: &Plot,
+    (plot, [x_axis, y_axis], is_minor): (&Plot, [Axis; 2], bool),
     lines: &[Line],
     x: impl Fn(&Point, Option<usize>) -> f64,
     y: impl Fn(&Point) -> Option<&Repeated>,
 ) {
     plot.frame(drawing);
+    let mut noted = Vec::new();
     for (place, line) in lines.iter().enumerate() {
         let mut points =
             Vec::from_iter(line.curve.points.iter().filter_map(|point| Some((point, y(point)?))));
         points.sort_by(|a, b| a.0.rate.total_cmp(&b.0.rate));
+        noted.push(Vec::from_iter(points.iter().map(|(step, figure)| point(x(step, None), figure))));
         let (ink, mut curve) = (palette::run(place), Vec::new());
         for (point, figure) in points {
             draw_spread(drawing, figure, ink, |value, run| plot.at(x(point, run), value));
@@ -164,6 +182,11 @@ fn curves(
         }
         curve.iter().for_each(|at| drawing.dot(*at, 3.5, ink));
         drawing.piece(&mut curve, 1.8, ink);
+    }
+    let panel = drawing.panel(x_axis, y_axis);
+    panel.is_minor = is_minor;
+    for (line, points) in lines.iter().zip(noted) {
+        panel.add(line.name(), points);
     }
 }
 

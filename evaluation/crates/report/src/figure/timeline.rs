@@ -12,6 +12,7 @@ use evaluation_analysis::{
     series::BUCKET_S,
 };
 use evaluation_drawing::{
+    data::{Panel, linear},
     drawing::{Anchor, Drawing, Shape, Text},
     palette::{self, ANOMALY, Ink},
 };
@@ -108,6 +109,9 @@ fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: 
     plot.linear_grid(drawing, 5, plot::count);
     plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
     stack(drawing, &plot, &columns);
+    note_outcomes(plot::over_time(drawing, linear("responses/s"), &assessment.failovers), &columns, |at_s| {
+        at_s
+    });
     cover_lost(drawing, &plot, &columns, &lost);
     let line: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
     drawing.dashes(&line, (6.0, 3.5), 1.5, palette::OFFERED);
@@ -244,6 +248,13 @@ pub fn stack(drawing: &mut Drawing, plot: &Plot, columns: &[Column]) {
             upper.extend(lower.into_iter().rev());
             drawing.shapes.push(Shape::Polygon(upper, super::theme::outcome_ink(kind)));
         }
+    }
+}
+
+/// Notes the points of such a stack. `x` converts their times.
+pub fn note_outcomes(panel: &mut Panel, columns: &[Column], x: impl Fn(f64) -> f64) {
+    for kind in OutcomeKind::ALL.into_iter().filter(|kind| columns.iter().any(|one| one.rate(*kind) > 0.0)) {
+        panel.add(kind.name(), columns.iter().map(|column| (x(column.middle_s()), column.rate(kind))));
     }
 }
 

@@ -1,9 +1,9 @@
 //! The tables of an experiment, as CSV.
 
-use evaluation_analysis::curve::Repeated;
 use evaluation_report::{
     csv,
     figure::NodeTasks,
+    file,
     narrow::{self, digits},
 };
 
@@ -16,34 +16,11 @@ use super::{
 pub(super) fn tables(made: &Made) -> [(&'static str, String); 5] {
     [
         (FIGURES, narrow::csv(&Vec::from_iter(made.rows.iter().flat_map(Row::narrow)))),
-        ("load.csv", load(made)),
+        (file::LOAD, csv::load(made.rows.iter().map(|Row { line, .. }| (&*line.label, &line.curve)))),
         ("runs.csv", runs(made)),
         ("outages.csv", outages(made)),
         ("tasks.csv", tasks(made)),
     ]
-}
-
-/// The results of each combination under each load.
-fn load(made: &Made) -> String {
-    const HEAD: &str = "combination,offered,answered,low,high,p50_ms,p99_ms,p50_low_ms,p50_high_ms,p99_low_ms,p99_high_ms,\
-        throughput,throughput_low,throughput_high,errors_percent,scheduled";
-    let numbers = |figure: Option<&Repeated>| {
-        let (low, high) = figure.and_then(|figure| figure.interval.bounds).unzip();
-        [figure.map(Repeated::value), low, high]
-    };
-    let mut rows = vec![Vec::from_iter(HEAD.split(',').map(str::to_owned))];
-    for Row { line, .. } in &made.rows {
-        for point in &line.curve.points {
-            let [p50, p99, errors] =
-                [&point.p50_ms, &point.p99_ms, &point.errors].map(|one| numbers(one.as_ref()));
-            let [answered, throughput] = [Some(&point.answered), Some(&point.throughput)].map(numbers);
-            let latencies = [p50[0], p99[0], p50[1], p50[2], p99[1], p99[2]];
-            let (offered, last) = ([Some(point.offered)], [errors[0], Some(point.rate)]);
-            let numbers = [&offered[..], &answered, &latencies, &throughput, &last].concat();
-            rows.push([line.label.clone()].into_iter().chain(numbers.into_iter().map(digits)).collect());
-        }
-    }
-    csv::text(rows)
 }
 
 /// The figures of each run.
@@ -68,7 +45,7 @@ fn outages(made: &Made) -> String {
             outages.sorted().iter().map(row)
         })
     });
-    csv::table(["run", "combination", "fault", "unavailable_ms"], rows)
+    csv::table(["run", "combination", "fault", "downtime_ms"], rows)
 }
 
 /// The sealing tasks of each node over time.

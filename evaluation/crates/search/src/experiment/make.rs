@@ -64,7 +64,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
         measured,
         missing,
     };
-    let figures = figure::experiment(&made.lines(), made.caveat())?;
+    let figures = figure::experiment(&made.lines(), &made.setting())?;
     let pages = [(MARKDOWN, Format::Markdown), (HTML, Format::Html)];
     let pages = pages.map(|(name, format)| (name, made.render(format, &figures)));
     write_files(folder, &figures, files::tables(&made).into_iter().chain(pages))?;
@@ -89,6 +89,7 @@ fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_record::read::RunDirectory;
     use std::{collections::BTreeMap, path::PathBuf};
 
     use evaluation_analysis::assessment::assess;
@@ -97,22 +98,42 @@ mod tests {
 
     use super::*;
 
+    fn experiment(run: RunDirectory) -> Made {
+        let one = evaluation_report::Made { assessment: assess(&run), run, html: PathBuf::new() };
+        let measured = vec![Measured::of(0, BTreeMap::new(), Path::new("run"), &one)];
+        Made {
+            html: PathBuf::new(),
+            verdict: Verdict::Pass,
+            suites: Vec::new(),
+            name: "kills".to_owned(),
+            rows: table::rows(&measured),
+            measured,
+            missing: 0,
+        }
+    }
+
+    #[test]
+    fn an_experiment_names_its_driver_and_machine_or_that_it_was_simulated() {
+        let mut run = SyntheticRun::many_kills(3).run();
+        let measured = format!("Driver process, on {}", run.manifest.machine.cpu);
+        for (driver, words) in [("process", measured.as_str()), ("simulated", "Simulated: ")] {
+            run.manifest.driver = driver.to_owned();
+            let made = experiment(run.clone());
+            let plots = figure::experiment(&made.lines(), &made.setting()).unwrap().into_iter();
+            let pages =
+                [Format::Terminal, Format::Markdown, Format::Html].map(|format| made.render(format, &[]));
+            for text in plots.map(|plot| plot.svg).chain(pages) {
+                assert!(text.contains(words), "{words} is not in {text}");
+            }
+        }
+    }
+
     #[test]
     fn an_experiment_in_a_closed_loop_says_so_in_every_figure_and_beside_every_table() {
         let mut run = SyntheticRun::many_kills(20).run();
         run.scenario.load.arrival = Arrival::Closed;
-        let one = evaluation_report::Made { assessment: assess(&run), run, html: PathBuf::new() };
-        let measured = vec![Measured::of(0, BTreeMap::new(), Path::new("run"), &one)];
-        let made = Made {
-            html: PathBuf::new(),
-            verdict: Verdict::Pass,
-            suites: Vec::new(),
-            name: "closed".to_owned(),
-            rows: table::rows(&measured),
-            measured,
-            missing: 0,
-        };
-        let figures = figure::experiment(&made.lines(), made.caveat()).unwrap();
+        let made = experiment(run);
+        let figures = figure::experiment(&made.lines(), &made.setting()).unwrap();
         assert!(!figures.is_empty());
         let (_, outages) = files::tables(&made).into_iter().find(|(name, _)| *name == "outages.csv").unwrap();
         assert_eq!(outages.lines().count(), 1 + 20, "a head and twenty kills");

@@ -1,12 +1,12 @@
 //! The report of an experiment, for people and as JSON.
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
     ci::{Outcome, Suite},
     document::{self, Document, Format},
-    figure::{self, Figure, Line, MAX_TRACES},
+    figure::{self, Figure, Line, MAX_TRACES, Setting},
     file, link, narrow,
     page::inline,
     table::{Cell, Column, Table},
@@ -16,6 +16,7 @@ use loadgen_record::quantity::counted;
 use maud::html;
 
 use super::table::{self, Measured, Row};
+use crate::runs::{Run, facts};
 
 /// The file with the figures of each combination.
 pub(super) const FIGURES: &str = "experiment.csv";
@@ -43,9 +44,27 @@ impl Made {
         format!("{}: {}, {}", self.name, counted(combinations, "combination"), counted(runs, "run"))
     }
 
-    /// A caveat about latencies, if those of any run are easily misunderstood.
-    pub(super) fn caveat(&self) -> Option<&'static str> {
-        self.measured.iter().find_map(|one| one.run.caveat)
+    /// How the runs were made. All had the same machine.
+    pub(super) fn setting(&self) -> Setting {
+        let runs = || self.measured.iter().map(|one| &one.run);
+        let drivers = Vec::from_iter(self.drivers()).join(", ");
+        let words = match runs().all(Run::is_simulated) {
+            true => {
+                "Simulated: these figures follow from a model, and were not measured on a machine".to_owned()
+            }
+            false => format!("Driver {drivers}, on {}", self.machine()),
+        };
+        let caveat = runs().find_map(|run| run.caveat);
+        Setting { words, is_simulated: runs().any(Run::is_simulated), caveat }
+    }
+
+    fn drivers(&self) -> BTreeSet<String> {
+        self.measured.iter().map(|one| facts::value(&one.run.facts, facts::DRIVER)).collect()
+    }
+
+    fn machine(&self) -> String {
+        let first = self.measured.first();
+        first.map(|one| facts::value(&one.run.circumstances, facts::MACHINE)).unwrap_or_default()
     }
 
     /// Why the runs do not pass, most serious first: the name of each such run, and its first reason.
@@ -67,11 +86,10 @@ impl Made {
     }
 
     /// What readers of the table must know.
-    fn legend(&self) -> &'static str {
-        match self.rows.iter().any(Row::has_losses) {
-            true => "The warm-up is left out. Latency is that of the successful requests.",
-            false => "The warm-up is left out.",
-        }
+    fn legend(&self) -> String {
+        let losses =
+            self.rows.iter().any(Row::has_losses).then_some(" Latency is that of the successful requests.");
+        format!("{}. The warm-up is left out.{}", self.setting().words, losses.unwrap_or_default())
     }
 
     /// The title, after the first reason why the runs do not pass.
@@ -90,7 +108,12 @@ impl Made {
             Some(format!("{} is not complete, and does not count: {}", run.name, run.interrupted.as_ref()?))
         });
         let remarks = crate::runs::remarks(self.measured.iter().map(|measured| &measured.run));
-        missing.into_iter().chain(incomplete).chain(self.caveat().map(str::to_owned)).chain(remarks).collect()
+        missing
+            .into_iter()
+            .chain(incomplete)
+            .chain(self.setting().caveat.map(str::to_owned))
+            .chain(remarks)
+            .collect()
     }
 
     /// The report as text for a terminal.
@@ -108,7 +131,7 @@ impl Made {
                 out.list(&self.warnings());
                 figure::answer(&self.lines()).inspect(|(_, answer)| out.result(answer));
                 out.table("Metrics by combination", &self.combinations());
-                return out.note(self.legend());
+                return out.note(&self.legend());
             }
             let warnings = [self.reasons(), self.warnings()].concat();
             out.heading(1, &title);
@@ -181,6 +204,8 @@ impl Made {
         document::json(&serde_json::json!({
             "format": 1,
             "experiment": self.name,
+            "drivers": self.drivers(),
+            "machine": self.machine(),
             "verdict": self.verdict.name(),
             "reasons": self.reasons(),
             "html": self.html.to_string_lossy(),

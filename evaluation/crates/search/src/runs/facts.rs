@@ -10,8 +10,9 @@ use toml::Value;
 const MAX_LISTED: usize = 5;
 /// The setting that says where a custom system was checked out. It makes no scenario another one.
 pub(crate) const FOLDER: &str = "node.folder";
-/// The names of two facts.
-pub(super) const DRIVER: &str = "the driver";
+/// The names of some facts.
+pub(crate) const DRIVER: &str = "the driver";
+pub(crate) const MACHINE: &str = "the machine";
 const BUILD: &str = "the build";
 /// A stored key, which messages show as "the CPU".
 const CPU: &str = "the processor";
@@ -46,7 +47,7 @@ pub(super) fn circumstances(manifest: &Manifest) -> Facts {
         ("the version", manifest.version.clone()),
         ("the commit", manifest.commit.clone().unwrap_or_else(|| "unknown".to_owned())),
         (BUILD, manifest.build.clone()),
-        ("the machine", format!("{}, {} cores", machine.cpu, machine.cores)),
+        (MACHINE, format!("{}, {} cores", machine.cpu, machine.cores)),
         ("the kernel", machine.kernel.clone()),
     ];
     facts.map(|(name, value)| (name.to_owned(), value)).into()
