@@ -78,7 +78,7 @@ fn draw(run: &RunDirectory) -> Option<Drawing> {
         for stage in run.stage_names() {
             let point =
                 |one: &StageSample| (one.node as f64, ms([one.p50_us, one.p99_us, one.max_us][place]));
-            panel.add(stage, run.of_stage(stage).map(point));
+            panel.add(stage, run.of_stage(stage).into_iter().map(point));
         }
     }
     plot::duration_axis(&mut drawing, &plot.x, y, "duration (log scale)");

@@ -5,7 +5,11 @@ use std::{os::fd::OwnedFd, process::Stdio};
 use loadgen_cluster::{launch::pid_of, link::Traffic};
 use loadgen_workload::systems::ports;
 use socket2::{Domain, Socket, Type};
-use tokio::process::{Child, Command};
+use tokio::{
+    net::TcpListener,
+    process::{Child, Command},
+    time::sleep,
+};
 
 use super::*;
 

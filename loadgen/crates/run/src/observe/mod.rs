@@ -362,7 +362,7 @@ mod tests {
         let mut news = Observer::without_leader().news(Some(1), Instant::now());
         for (term, id) in [(1, 1), (1, 1), (2, 2), (2, 3), (2, 2)] {
             let leader = Member { id, client: String::new(), cluster: String::new() };
-            news.record(&Leadership { term, leader: Some(leader) }, Some(term));
+            news.record(&Leadership { term, leader: Some(leader) }, Some(term), [Instant::now(); 2]);
         }
         let told: Vec<_> = news.seen.lock().leaders.iter().map(|event| (event.term, event.node)).collect();
         assert_eq!(told, [(Some(1), 1), (Some(2), 2), (Some(2), 3)]);

@@ -42,7 +42,7 @@ fn line(letter: char, (key, value): (&str, String), capacity: f64, runs: u32) ->
 
 /// The names of the figures, and the result of the first.
 fn drawn(folder: &str, lines: &[Line]) -> (Vec<String>, String) {
-    let figures = experiment(lines, None).unwrap();
+    let figures = experiment(lines, &Setting::default()).unwrap();
     keep(folder, &figures);
     assert_legible(&figures);
     let (name, result) = answer(lines).unwrap();
@@ -87,9 +87,9 @@ fn few_runs_are_drawn_themselves_and_many_as_an_interval() {
 
 #[test]
 fn nothing_measured_has_no_figure_and_an_endless_name_is_cut() {
-    assert!(
-        experiment(&[], None).unwrap().is_empty() && experiment(&[Line::default()], None).unwrap().is_empty()
-    );
+    for lines in [&[][..], &[Line::default()]] {
+        assert!(experiment(lines, &Setting::default()).unwrap().is_empty());
+    }
     drawn(
         "endless-name",
         &['A', 'B'].map(|letter| line(letter, ("vars.name", "i".repeat(1 << 20)), 150.0, 1)),
