@@ -220,7 +220,7 @@ fn the_page_needs_nothing_but_itself() {
     let (_, script) = page.split_once("<script>").unwrap();
     let (script, _) = script.split_once("</script>").unwrap();
     assert!(page.contains(&page::policy(Some(script))), "the page is not allowed to run its script");
-    assert!(page.contains("leader killed, 353 to 354 ms of downtime, no data lost"));
+    assert!(page.contains("leader killed, 12 requests lost, recovered after 432 to 602 ms, 351 to 354 ms of downtime, no data lost"));
     assert!(page.contains("A &lt;processor&gt; &amp; more"), "what was recorded is escaped");
     assert!(page.contains("# as &lt;resolved&gt;"));
 }

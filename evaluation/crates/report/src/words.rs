@@ -134,8 +134,9 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
         [fault] => format!("{} {}", fault.node_names(), participle(fault)),
         _ => format!("{} faults", faults.len()),
     }];
-    // Without requests, there is no impact to measure.
-    parts.extend(worst_impact(faults).filter(|_| commands.is_none()).map(|fault| match faults.len() {
+    // Without requests there is no impact, and after an overload it is not the fault's own.
+    let own = worst_impact(faults).filter(|fault| commands.is_none() && !assessment.was_overloaded(fault));
+    parts.extend(own.map(|fault| match faults.len() {
         1 => impact(fault),
         _ => format!("at worst {}", impact(fault)),
     }));
@@ -454,7 +455,7 @@ mod tests {
             [fault.unavailable, fault.healing.unwrap()].map(|outage| unavailable(&outage));
         assert_eq!(
             outline(&assessment),
-            format!("leader killed, {downtime} of downtime, later outage of {later}, no data lost")
+            format!("leader killed, {}, {downtime} of downtime, later outage of {later}, no data lost", impact(fault))
         );
     }
 

@@ -206,6 +206,7 @@ fn metric_name(typed: &str) -> String {
         ("median", "p50"),
         ("med", "p50"),
         ("ok-ratio", "ok_ratio"),
+        ("success_rate", "ok_ratio"),
     ];
     let alias = aliases.iter().find_map(|(alias, known)| {
         let before = name.strip_suffix(alias).filter(|before| before.is_empty() || before.ends_with('.'))?;

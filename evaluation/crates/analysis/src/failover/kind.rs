@@ -90,8 +90,8 @@ fn of_kind(failovers: &[Failover], kind: &str) -> KindFigures {
         elect: figure(FailoverFigure::Elect),
         elect_at_least: all()
             .filter_map(|fault| {
-                let (ms, _) = fault.elect_ms()?;
-                Some(if fault.is_down_for_election() { ms.min(fault.unavailable.at_least_ms()) } else { ms })
+                let ms = fault.elect_ms().map(|(least, _)| least).or(fault.figure(FailoverFigure::Elect))?;
+                Some(if fault.is_down_for_election() { ms.min(fault.unavailable.figure_ms()) } else { ms })
             })
             .collect(),
         unavailable: figure(FailoverFigure::Unavailable),

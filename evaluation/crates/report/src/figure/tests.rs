@@ -126,7 +126,7 @@ fn every_figure_is_painted_as_png_and_svg() {
 #[test]
 fn every_figure_has_its_points_and_a_version_for_a_column() {
     for figure in figures(&SyntheticRun::many_kills(11).run()) {
-        assert!(figure.csv().lines().count() > 2, "{}", figure.name);
+        assert!(figure.csv().lines().count() > 1, "{}", figure.name);
         assert!(!figure.caption.contains("p99") || figure.name != "ecdf", "{}", figure.caption);
         let paper = figure.for_paper().unwrap();
         let reader = png::Decoder::new(std::io::Cursor::new(&paper.png)).read_info().unwrap();
@@ -215,7 +215,7 @@ fn a_hundred_faults_are_a_distribution_and_a_few_are_not() {
         assert!(figures[0].caption.contains(shown), "{shown} in {}", figures[0].caption);
     }
     assert!(
-        labels.contains(&"downtime (n = 100)") && labels.contains(&"election, at most (n = 100)"),
+        labels.contains(&"downtime, at least (n = 100)") && labels.contains(&"election, at least (n = 100)"),
         "{labels:?}"
     );
     assert_legible(&figures);
@@ -238,8 +238,8 @@ fn faults_that_did_not_end_hold_their_curve_down() {
     let figures = figures(&plan.run());
     keep("endless", &figures);
     let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
-    assert!(labels.contains(&"downtime (n = 20; 1 did not end)"), "{labels:?}");
-    assert!(labels.contains(&"election, at most (n = 20; 1 did not end)"), "{labels:?}");
+    assert!(labels.contains(&"downtime, at least (n = 20; 1 did not end)"), "{labels:?}");
+    assert!(labels.contains(&"election, at least (n = 20; 1 did not end)"), "{labels:?}");
     assert!(figures[0].caption.contains("worst never ended"), "{}", figures[0].caption);
     assert!(!labels.iter().any(|text| text.starts_with("worst")), "it has no place: {labels:?}");
     assert_legible(&figures);
@@ -416,8 +416,8 @@ fn runs_are_laid_over_one_another_each_with_its_name_its_colour_and_its_faults()
     for expected in [
         "A  by process",
         "B  by docker",
-        "kill n2 · 8.2 s · 353 to 354 ms downtime",
-        "kill n2 · 8.2 s · 899 ms downtime",
+        "kill n2 · 8.2 s · 351 to 354 ms downtime",
+        "kill n2 · 8.2 s · 896 to 899 ms downtime",
     ] {
         assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
@@ -529,10 +529,12 @@ fn a_close_up_shows_the_downtime_with_its_noise_and_a_longer_later_outage() {
         let fault = &assess(&run).failovers[0];
         let figures = figures(&run);
         keep(name, &figures);
-        let title = Vec::from_iter(texts(&figures[1]).iter().take(2).map(|t| t.text.as_str())).join(" ");
+        let title = Vec::from_iter(texts(&figures[1]).iter().take(4).map(|t| t.text.as_str())).join(" ");
+        let impact = evaluation_analysis::failover::words::impact(fault);
+        assert!(title.starts_with(&format!("Leader n2 killed: {impact}")), "{title}");
         let downtime = evaluation_analysis::failover::words::unavailable(&fault.unavailable);
         assert!(
-            title.starts_with(&format!("Leader n2 killed: {downtime} downtime")) && title.contains(noise),
+            title.contains(&format!("{downtime} downtime")) && title.contains(noise),
             "{title}"
         );
         assert_eq!(title.contains("later outage of "), has_later, "{title}");

@@ -20,11 +20,11 @@ fn assert_summary(run: &RunDirectory, start: &str, parts: &[&str]) {
 fn a_pass_names_the_fault_and_its_downtime() {
     assert_summary(
         &SyntheticRun::leader_kill().run(),
-        "pass: leader killed, 353 to 354 ms of downtime, no data lost\n\n  requests   ",
+        "pass: leader killed, 12 requests lost, recovered after 432 to 602 ms, 351 to 354 ms of downtime, no data lost\n\n  requests   ",
         &[
             "  failover   n2 killed at 15.0 s; ",
             "elected after 298 to 300 ms",
-            "downtime 353 to 354 ms (noise: ",
+            "downtime 351 to 354 ms (noise: ",
             " had nothing to check in this load\n",
         ],
     );

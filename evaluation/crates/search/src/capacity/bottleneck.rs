@@ -125,7 +125,7 @@ mod tests {
     fn blamed(rest: &str, change: impl FnOnce(&mut Figures)) -> String {
         let mut figures = Figures {
             throughput: 390.0,
-            ok_ratio: Some(1.0),
+            success_rate_percent: Some(100.0),
             p50_ms: Some(150.0),
             p99_ms: Some(250.0),
             send_lag_p99_ms: Some(1.0),
@@ -134,7 +134,7 @@ mod tests {
             ..Figures::default()
         };
         change(&mut figures);
-        let misses_errors = figures.ok_ratio < Some(1.0);
+        let misses_errors = figures.success_rate_percent < Some(100.0);
         let evidence = Evidence {
             figures: &figures,
             unloaded_ms: Some(10.0),
@@ -160,7 +160,7 @@ mod tests {
         assert_eq!(blamed("", |step| step.shed = 500), "");
         assert_eq!(blamed(PROGRAM, |step| step.throughput = 99.0), "");
         let refusing = |step: &mut Figures| {
-            *step = Figures { ok_ratio: Some(0.995), send_lag_p99_ms: Some(200.0), ..step.clone() };
+            *step = Figures { success_rate_percent: Some(99.5), send_lag_p99_ms: Some(200.0), ..step.clone() };
         };
         assert_eq!(blamed("", refusing), "");
     }

@@ -22,7 +22,7 @@ pub(super) struct Figures {
     pub(super) duration_s: f64,
     /// Successes that arrived, per second.
     pub(super) throughput: f64,
-    pub(super) ok_ratio: Option<f64>,
+    pub(super) success_rate_percent: Option<f64>,
     /// Requests that were not sent because of `max_in_flight`.
     pub(super) shed: u64,
     /// As in limits, a request that timed out counts with its wait.
@@ -70,7 +70,7 @@ impl Figures {
         Self {
             duration_s: to_s - from_s,
             throughput: (all.throughput * 100.0).round() / 100.0,
-            ok_ratio: all.due.success_rate(),
+            success_rate_percent: all.due.success_rate().map(|share| 100.0 * share),
             shed: all.due.shed,
             p50_ms: value(0),
             p99_ms: value(1),
@@ -85,7 +85,7 @@ impl Figures {
 
     /// The main figures in words.
     pub(super) fn describe(&self) -> String {
-        let succeeded = format!("{} succeeded", percent(self.ok_ratio.unwrap_or(0.0)));
+        let succeeded = format!("{} succeeded", percent(self.success_rate_percent.unwrap_or(0.0) / 100.0));
         match self.p50_ms.zip(self.p99_ms) {
             Some((p50, p99)) => format!("p50 {}, p99 {}, {succeeded}", time(p50), time(p99)),
             None => succeeded,

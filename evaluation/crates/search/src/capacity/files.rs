@@ -53,7 +53,7 @@ fn csv(steps: &[Step]) -> String {
     const COLUMNS: [Field; 9] = [
         ("duration_s", |figures| Some(figures.duration_s)),
         ("throughput", |figures| Some(figures.throughput)),
-        ("ok_ratio", |figures| figures.ok_ratio),
+        ("success_rate_percent", |figures| figures.success_rate_percent),
         ("shed", |figures| Some(figures.shed as f64)),
         ("p50_ms", |figures| figures.p50_ms),
         ("p99_ms", |figures| figures.p99_ms),
@@ -120,7 +120,7 @@ fn steps(steps: &[Step]) -> Table {
         let report = step.run.as_ref().map(|run| run.join(file::HTML).display().to_string());
         let rates = [place.to_string(), number(step.rate), number(figures.throughput)];
         let answers =
-            [percent(figures.ok_ratio.unwrap_or(0.0)), latency(figures.p50_ms), latency(figures.p99_ms)];
+            [percent(figures.success_rate_percent.unwrap_or(0.0) / 100.0), latency(figures.p50_ms), latency(figures.p99_ms)];
         rates.into_iter().chain(answers).map(Cell::from).chain([
             Cell::mark(step.outcome.name().replace('_', " "), verdict),
             step.reason.clone().unwrap_or_default().into(),

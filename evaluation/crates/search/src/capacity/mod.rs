@@ -211,7 +211,7 @@ impl Runner {
         let last = self.steps.last().filter(|step| self.is_running && step.outcome != Outcome::Met)?;
         // A system that has never answered has nothing to return to.
         self.steps.iter().find(|step| step.figures.mean_ms.is_some())?;
-        let usual_ratio = self.passed().filter_map(|step| step.figures.ok_ratio).reduce(f64::min);
+        let usual_ratio = self.passed().filter_map(|step| step.figures.success_rate_percent).reduce(f64::min);
         // Connections are new, and a few requests are no sample of the mix.
         let usual_ms =
             self.passed().filter_map(|step| step.figures.p99_ms).reduce(f64::max).map(|ms| 2.0 * ms + 50.0);
@@ -225,7 +225,7 @@ impl Runner {
                     self.remove(run);
                     let is_quick = figures.p50_ms.is_some_and(|ms| usual_ms.is_none_or(|usual| ms <= usual));
                     let succeeds =
-                        figures.ok_ratio.is_some_and(|ratio| ratio > 0.9 * usual_ratio.unwrap_or(0.0));
+                        figures.success_rate_percent.is_some_and(|ratio| ratio > 0.9 * usual_ratio.unwrap_or(0.0));
                     if is_quick && succeeds {
                         break;
                     }

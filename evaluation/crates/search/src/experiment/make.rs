@@ -115,8 +115,8 @@ mod tests {
     #[test]
     fn an_experiment_names_its_driver_and_machine_or_that_it_was_simulated() {
         let mut run = SyntheticRun::many_kills(3).run();
-        let measured = format!("Driver process, on {}", run.manifest.machine.cpu);
-        for (driver, words) in [("process", measured.as_str()), ("simulated", "Simulated: ")] {
+        run.manifest.machine.cpu = "Z80".to_owned();
+        for (driver, words) in [("process", "Driver process, on Z80"), ("simulated", "Simulated: ")] {
             run.manifest.driver = driver.to_owned();
             let made = experiment(run.clone());
             let plots = figure::experiment(&made.lines(), &made.setting()).unwrap().into_iter();

@@ -99,10 +99,9 @@ fn load(layers: &[Layer]) -> Group {
         row(layers, "offered", "operations", |layer| {
             Some(Cell::count(layer.assessment.load.all.due.offered))
         }),
-        row(layers, "ok_ratio", "ratio", |layer| {
+        row(layers, "success_rate", "%", |layer| {
             let percent = layer.run.value(&Metric::Answered)?;
-            // Not rounded up to a value that it does not reach.
-            Some(Cell::new(Some(percent / 100.0), format!("{:.5}", (percent * 1e3).floor() / 1e5)))
+            Some(Cell::new(Some(percent), words::success_rate(percent / 100.0)))
         }),
         latency(Metric::MedianOfAll),
         latency(Metric::Tail),

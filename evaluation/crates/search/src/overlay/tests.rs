@@ -43,13 +43,13 @@ fn every_figure_stands_beside_that_of_the_first_run_as_a_multiple_of_it() {
     assert_eq!(elect.cells[0].ratio, None, "the first is compared with nothing");
     assert!((elect.cells[1].ratio.unwrap() - 599.0 / 300.0).abs() < 1e-9);
     assert_eq!(elect.cells[1].ratio_words(), "×2.00");
-    assert_eq!(row(&overlay, Some(0), "downtime_at_least").cells[0].words, "353 to 354 ms");
+    assert_eq!(row(&overlay, Some(0), "downtime_at_least").cells[0].words, "351 to 354 ms");
     for figure in ["downtime_at_least", "recover", "lost_work"] {
         let row = row(&overlay, Some(0), figure);
         assert!(row.cells[0].value.unwrap() < row.cells[1].value.unwrap(), "{row:?}");
     }
-    let ok = row(&overlay, None, "ok_ratio");
-    assert!(ok.cells[0].value.unwrap() > 0.99 && ok.cells[1].ratio.unwrap() < 1.0, "{ok:?}");
+    let ok = row(&overlay, None, "success_rate");
+    assert!(ok.cells[0].value.unwrap() > 99.0 && ok.cells[1].ratio.unwrap() < 1.0, "{ok:?}");
     let offered = row(&overlay, None, "offered");
     let expected = overlay.layers[0].recording.after_warmup().count() as f64;
     assert_eq!(offered.cells[0].value, Some(expected), "warm-up is left out");
@@ -97,7 +97,6 @@ fn faults_are_compared_with_the_same_faults_not_with_those_at_the_same_place() {
         names,
         [
             "the load, without warm-up",
-            "all faults: kill",
             "fault 0: kill of the leader",
             "fault 1: kill of n1"
         ]

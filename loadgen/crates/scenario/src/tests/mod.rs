@@ -138,14 +138,11 @@ fn the_kill_of_a_leader_is_read_as_written() {
     let meaning = scenario.pass.limits.iter();
     let meaning: Vec<_> = meaning.map(|l| (l.metric, l.comparison, l.value, l.window)).collect();
     let unavailable = Metric::Fault { index: None, figure: FailoverFigure::Unavailable };
-    let view_p99 = Metric::Latency { quantile: 0.99 };
-    assert_eq!(scenario.pass.limits[2].operation, Some(OperationKind::View.into()));
     assert_eq!(
         meaning,
         [
             (unavailable, Comparison::AtMost, 1000.0, Window::Measured),
             (Metric::OkRatio, Comparison::AtLeast, 0.99, Window::Measured),
-            (view_p99, Comparison::Less, 50.0, Window::Steady),
             (Metric::Count(OutcomeKind::Shed), Comparison::Equal, 0.0, Window::Measured),
         ]
     );

@@ -15,9 +15,9 @@ fn what_a_fault_does_and_what_its_healing_does_are_told_apart() {
         _ => Some(due + 2),
     });
     let f = &analyse(&run)[0];
-    close(f.unavailable.at_least_ms(), 100.0);
+    close(f.unavailable.at_least_ms(), 98.0);
     let healing = f.healing.unwrap();
-    close(healing.at_least_ms(), 300.0);
+    close(healing.at_least_ms(), 298.0);
     close(healing.stretch.from_s, 14.05);
     assert_eq!([f.unavailable, healing].map(|u| u.is_distinguishable()), [Some(true); 2]);
     assert!(f.settled_s.unwrap() >= 14.35);
@@ -37,9 +37,9 @@ fn a_fault_that_was_felt_has_not_recovered_before_its_outage_was_over() {
         _ => Some(due + 2),
     });
     let f = &analyse(&run)[0];
-    close(f.unavailable.at_least_ms(), 50.0);
+    close(f.unavailable.at_least_ms(), 48.0);
     assert_eq!(f.is_distinguishable(), Some(true));
-    close(f.recover.ms().unwrap(), 100.0);
+    recovered(f, 48.0, 50.0);
 }
 
 #[test]
@@ -119,9 +119,9 @@ fn an_outage_in_the_good_second_is_the_faults_and_recovery_comes_after_it() {
     // Of a hundred operations eight wait: the second is about as good as others.
     let run = run(20, events, |due| Some(if (10_500..10_580).contains(&due) { 10_580 } else { due + 2 }));
     let f = &analyse(&run)[0];
-    close(f.unavailable.at_least_ms(), 2.0);
-    close(f.later_outage().unwrap().at_least_ms(), 80.0);
+    close(f.unavailable.at_least_ms(), 0.0);
+    close(f.later_outage().unwrap().at_least_ms(), 78.0);
     assert_eq!(f.is_distinguishable(), Some(true), "{f:?}");
-    close(f.recover.ms().unwrap(), 600.0);
+    recovered(f, 578.0, 580.0);
     close(f.settled_s.unwrap(), 10.6);
 }

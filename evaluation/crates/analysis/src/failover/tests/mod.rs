@@ -61,3 +61,9 @@ fn elected(fault: &Failover, ms: f64) {
 fn close(measured: f64, expected: f64) {
     assert!((measured - expected).abs() < 1e-6, "measured {measured}, expected {expected}");
 }
+
+/// Checks both bounds of *recover*, ms.
+fn recovered(fault: &Failover, least: f64, most: f64) {
+    close(fault.recover.ms().unwrap(), least);
+    close(least + fault.recover_doubt_ms, most);
+}

@@ -22,14 +22,15 @@ fn the_four_figures_of_a_leaders_death() {
     assert_eq!((f.target.as_str(), f.nodes.as_slice()), ("leader", [2].as_slice()));
     assert_eq!(f.leader_before, Some((2, 4)));
     elected(f, 250.0);
-    // Last answer: due 9.990, answered 9.992. The first that had to wait was due at 10.000. Next answer: 10.300.
-    close(f.unavailable.at_least_ms(), 300.0);
+    // Last answer: due 9.990, answered 9.992. The first that had to wait was due at 10.000. Next answer: 10.300,
+    // of which 2 ms are the usual latency.
+    close(f.unavailable.at_least_ms(), 298.0);
     close(f.unavailable.at_most_ms().unwrap(), 308.0);
     let stretch = f.unavailable.stretch;
     close(stretch.last_answer_s, 9.992);
     close(stretch.from_s, 10.0);
     close(stretch.next_answer_s, 10.3);
-    close(f.unavailable_by_operation[&loadgen_scenario::OperationKind::Discover.into()].at_least_ms(), 300.0);
+    close(f.unavailable_by_operation[&loadgen_scenario::OperationKind::Discover.into()].at_least_ms(), 298.0);
     // Without a fault one of them waits for 2 ms, and they come every 10 ms.
     let noise = f.unavailable.noise.unwrap();
     close(noise.latest.at_least_ms(), 2.0);
@@ -37,13 +38,12 @@ fn the_four_figures_of_a_leaders_death() {
     assert_eq!(f.unavailable.is_distinguishable(), Some(true));
     // From 10.395 on service is as before.
     let healing = f.healing.unwrap();
-    close(healing.at_least_ms(), 2.0);
+    close(healing.at_least_ms(), 0.0);
     assert_eq!(healing.is_distinguishable(), Some(false));
     close(f.longest_gap.ms(), 308.0);
     close(f.mean_gap_ms.unwrap(), 10.0);
-    // p99 before is 2 ms. A second contains one of the late answers (10.3 s) until it begins after that:
-    // 9.995 + 0.4 = 10.395.
-    close(f.recover.ms().unwrap(), 400.0);
+    // From the fault at 9.995 to the end of the outage.
+    recovered(f, 303.0, 305.0);
     assert_eq!(f.lost_work, 10);
     // Healed at 14.0 and good from the next step on: 9.995 + 4.1.
     close(f.settled_s.unwrap(), 14.095);
@@ -109,7 +109,7 @@ fn a_fault_that_spares_the_leader_elects_nobody() {
     let f = &analyse(&run)[0];
     assert_eq!(f.elect, Elect::NotLeader);
     close(f.recover.ms().unwrap(), 0.0);
-    close(f.unavailable.at_least_ms(), 2.0);
+    close(f.unavailable.at_least_ms(), 0.0);
     close(f.longest_gap.ms(), 10.0);
     assert_eq!(f.is_distinguishable(), Some(false));
     assert_eq!(f.lost_work, 0);
@@ -200,8 +200,8 @@ fn a_silence_in_which_nobody_asked_is_no_outage_however_long_after_the_fault() {
     );
     let f = &analyse(&run)[0];
     assert!(f.longest_gap.ms() > 24.0 && f.longest_gap.from_s > at_s(16_490_000_000), "{:?}", f.longest_gap);
-    close(f.unavailable.at_least_ms(), 0.6);
-    close(f.healing.unwrap().at_least_ms(), 0.6);
+    close(f.unavailable.at_least_ms(), 0.0);
+    close(f.healing.unwrap().at_least_ms(), 0.0);
     assert_eq!(f.is_distinguishable(), Some(false));
     assert_eq!(f.recover, Recover::After { ms: 0.0 });
 }

@@ -22,9 +22,9 @@ fn each_of_two_faults_has_its_own_figures_and_the_second_ends_the_first() {
     let all = analyse(&run);
     assert_eq!(all.len(), 2);
     elected(&all[0], 500.0);
-    close(all[0].unavailable.at_least_ms(), 600.0);
+    close(all[0].unavailable.at_least_ms(), 598.0);
     elected(&all[1], 200.0);
-    close(all[1].unavailable.at_least_ms(), 300.0);
+    close(all[1].unavailable.at_least_ms(), 298.0);
     assert!(all[0].settled_s.unwrap() < 12.0);
     // Its rate before is taken after the first had settled (8.0 s), so five whole seconds are not there.
     close(all[1].baseline.unwrap().from_s, 8.0);
@@ -48,12 +48,12 @@ fn a_second_fault_before_the_first_has_healed_is_compared_with_service_before_bo
     assert_eq!(all[0].lost_work, 100);
     assert_eq!(all[1].baseline, all[0].baseline);
     // Its outage is over at 10.002.
-    close(all[1].recover.ms().unwrap(), 3_100.0);
+    recovered(&all[1], 3_000.0, 3_002.0);
     assert_eq!(all[1].lost_work, 300);
     // Of both, the stretch without service is the same one: 6.000 to 10.002. The second has only its own part in it, from
     // when it was asked for.
-    close(all[0].unavailable.at_least_ms(), 4_002.0);
-    close(all[1].unavailable.at_least_ms(), 3_004.0);
+    close(all[0].unavailable.at_least_ms(), 4_000.0);
+    close(all[1].unavailable.at_least_ms(), 3_002.0);
 }
 
 #[test]
@@ -71,8 +71,8 @@ fn what_a_second_fault_does_is_not_charged_to_a_first_that_has_not_settled() {
     });
     let all = analyse(&run);
     assert_eq!(all[0].settled_s, None);
-    close(all[0].unavailable.at_least_ms(), 300.0);
-    close(all[1].unavailable.at_least_ms(), 3_000.0);
+    close(all[0].unavailable.at_least_ms(), 298.0);
+    close(all[1].unavailable.at_least_ms(), 2_998.0);
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn a_version_that_answers_less_regresses_however_fast_it_is() {
     });
     let decision = decided(&pairs);
     assert_eq!(decision.verdict, Verdict::Fail);
-    assert_eq!(decision.reasons, ["answered is worse by +4.2 to +4.2 %"]);
+    assert_eq!(decision.reasons, ["success_rate is worse by +4.2 to +4.2 %"]);
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn limits_are_read_and_those_that_cannot_be_seen_refused() {
             "invalid limit \"seal.p50=fast\"; expected METRIC=PERCENT, for instance view.p50=10%",
         ),
         ("seal.p50=2%", "seal.p50: the limit is 2 %, and must be from 5 to 10000 %"),
-        ("answered=0.1%", "answered: the limit is 0.1 %, and must be from 0.5 to 10000 %"),
+        ("success_rate=0.1%", "success_rate: the limit is 0.1 %, and must be from 0.5 to 10000 %"),
     ] {
         assert_eq!(parse(text).unwrap_err().to_string(), message);
     }
