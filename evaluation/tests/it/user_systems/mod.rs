@@ -22,6 +22,7 @@ mod load_testing;
 mod models;
 mod operator;
 mod overlaps;
+mod polled_leader;
 mod recordings;
 mod recovery;
 mod resources;
