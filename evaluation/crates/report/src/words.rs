@@ -455,7 +455,10 @@ mod tests {
             [fault.unavailable, fault.healing.unwrap()].map(|outage| unavailable(&outage));
         assert_eq!(
             outline(&assessment),
-            format!("leader killed, {}, {downtime} of downtime, later outage of {later}, no data lost", impact(fault))
+            format!(
+                "leader killed, {}, {downtime} of downtime, later outage of {later}, no data lost",
+                impact(fault)
+            )
         );
     }
 

@@ -37,7 +37,10 @@ fn calibrate(kills: usize) {
     for (fault, truth) in faults.iter().zip(truth.lines()) {
         let truth = Vec::from_iter(truth.split(' ').map(|ms| ms.parse::<f64>().unwrap()));
         let [least, most] = ["elect_at_least_ms", "elect_at_most_ms"].map(|key| fault[key].as_f64().unwrap());
-        assert!(least <= truth[1] && truth[0] <= most, "Veil reads {least} to {most}; the truth is {truth:?}");
+        assert!(
+            least <= truth[1] && truth[0] <= most,
+            "Veil reads {least} to {most}; the truth is {truth:?}"
+        );
         narrowest = narrowest.min(most - least);
     }
     // Without a fault, polls are 100 ms apart.

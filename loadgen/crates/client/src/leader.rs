@@ -20,6 +20,8 @@ use super::{Op, SystemClient, log_of, note, shown};
 const PAUSE: Duration = Duration::from_millis(100);
 /// After a sign of trouble, the pause is a tenth of the time since then, and at least this.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(2);
+/// For this long, further failed requests are no new sign of trouble.
+const HASTE: Duration = Duration::from_secs(1);
 /// A node counts as silent while its answer takes this much longer than its last one.
 const OVERDUE: Duration = Duration::from_secs(1);
 
@@ -37,6 +39,8 @@ struct Claims {
     latest: (u64, Option<NodeId>),
     /// The last claim of each node, and whether the node still answers.
     nodes: Vec<((u64, Option<NodeId>), bool)>,
+    /// When that leader last answered.
+    heard: Option<Instant>,
     /// Whether any node has reported a term.
     has_terms: bool,
     /// For each node, when the last question was sent that it answered without naming itself.
@@ -61,6 +65,9 @@ impl Claims {
             self.latest = (term, leader);
             self.elected.extend(leader.map(|id| (id, (self.denied.get(&id).copied(), Instant::now()))));
         }
+        if self.latest.1 == Some(node as NodeId + 1) {
+            self.heard = Some(Instant::now());
+        }
     }
 }
 
@@ -78,17 +85,19 @@ impl Leaders {
         Self { claims, trouble, _asking: asking }
     }
 
-    /// The index of the node that requests go to: the leader, or another one while that does not answer.
+    /// The index of the node that requests go to: the leader, or another one while both its `status` and requests fail.
     pub fn destination(&self) -> Option<usize> {
         let leader = self.leader();
         let claims = self.claims.lock();
-        let mut nodes = leader.into_iter().chain(0..claims.nodes.len());
+        let has_failed = self.trouble.borrow().is_some_and(|since| Some(since + HASTE) > claims.heard);
+        let others = (0..claims.nodes.len()).filter(|_| has_failed || leader.is_none());
+        let mut nodes = leader.into_iter().chain(others);
         nodes.find(|node| claims.nodes[*node].1).or(leader)
     }
 
     /// Says that a request has failed. Lasting errors must not cause lasting haste.
     pub fn suspect(&self) {
-        if self.trouble.borrow().is_none_or(|since| since.elapsed() > 10 * PAUSE) {
+        if self.trouble.borrow().is_none_or(|since| since.elapsed() > HASTE) {
             self.hurry();
         }
     }
@@ -227,6 +236,19 @@ mod tests {
             claims.note(node, leader, None);
         }
         assert_eq!(claims.latest, (2, Some(2)));
+    }
+
+    #[test]
+    fn requests_leave_a_leader_without_a_status_only_when_they_fail_too() {
+        let mut claims = Claims { nodes: vec![Default::default(); 2], ..Claims::default() };
+        claims.note(0, Some(1), None);
+        claims.note(1, None, None);
+        claims.nodes[0].1 = false;
+        let (claims, trouble) = (Arc::new(Mutex::new(claims)), watch::Sender::new(None));
+        let leaders = Leaders { claims, trouble, _asking: JoinSet::new() };
+        assert_eq!(leaders.destination(), Some(0));
+        leaders.suspect();
+        assert_eq!(leaders.destination(), Some(1));
     }
 
     #[test]

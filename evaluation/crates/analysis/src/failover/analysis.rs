@@ -11,6 +11,7 @@ use super::{
     occurrence::Occurrence,
     part::Part,
     quiet,
+    recovery::SLOWER,
     service::{self, Baseline, Service},
     tenures::Tenures,
     unavailable::{Begun, Unavailable, Window},
@@ -127,7 +128,10 @@ fn figures(
     let baseline = baseline(run, service, fault.asked_s, earlier.last);
     // Whatever begins after the next fault is attributed to that one.
     let seen_s = next_asked_s.unwrap_or(f64::INFINITY);
-    let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
+    // Where requests overlap, only the first ones of a load leave a pause as long as their latency.
+    let overlaps = |before: &Baseline| before.p99_ms * before.throughput > 1e3;
+    let lead_s = baseline.filter(overlaps).map_or(0.0, |before| SLOWER * before.p99_ms / 1e3);
+    let quiet = quiet::before(fault.asked_s, (&run.phases(), lead_s), earlier.disturbances);
     let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
     let start = noticed_s(service, fault, seen_s, &quiet)
         .filter(|_| instant::has_first_evidence(run))
@@ -233,12 +237,21 @@ fn figures(
         |to_s: f64| baseline.map_or(start, |before| service.last_bad_second(&before, start, to_s));
     let undecided =
         |from_s: f64, seen_s: f64| Recover::Undecided { seen_ms: (seen_s - from_s).max(0.0) * 1e3 };
-    let exposed = Exposed::new(service, fault.asked_s, (until_s + service::SECOND_S).min(limit_s));
+    let observed = (fault.asked_s, (until_s + service::SECOND_S).min(limit_s));
+    let previous_s = earlier.last.map_or(f64::NEG_INFINITY, |last| last.until_s + service::SECOND_S);
+    let exposed = Exposed::new(service, baseline, observed, (previous_s, seen_s));
+    // Service may become slow again while the fault is active.
+    let recovered_s = baseline.zip(recovered_s).and_then(|(before, good_s)| {
+        service
+            .last_relapse(&before, good_s + service::SECOND_S, active_until_s)
+            .map_or(Some(good_s), good_from)
+    });
     // Good seconds only say roughly when it was over. The last requests that suffered say it exactly.
     let end = baseline.zip(recovered_s).and_then(|(before, good_s)| {
         let last_step = Window { from_s: good_s - service::STEP_S, to_s: good_s, seen_s };
         let outages = [unavailable].into_iter().chain((good_s > start).then(|| net(measure(last_step))));
-        let outages = outages.filter(|outage| outage.is_distinguishable() == Some(true));
+        let later = healing.filter(|later| !stalls.explain(later.stretch.from_s, later.stretch.to_s));
+        let outages = outages.chain(later).filter(|outage| outage.is_distinguishable() == Some(true));
         let mut ends = Vec::from_iter(outages.map(|one| (one.stretch.to_s, one.stretch.next_answer_s)));
         ends.extend(exposed.end_of_losses(&before));
         if good_s > start {
@@ -313,6 +326,7 @@ fn figures(
         settled_s,
         lost_work: lost_by_operation.values().sum(),
         lost_by_operation,
+        lost_anyway: baseline.map_or(0, |before| exposed.lost_anyway(&before)),
         caught_up_ms: None,
         baseline,
         until_s,

@@ -101,6 +101,8 @@ pub struct Failover {
     pub lost_work: u64,
     /// The same for each kind of operation that has any.
     pub lost_by_operation: BTreeMap<OperationId, u64>,
+    /// How many requests would have been lost in the same time at the rate before the fault.
+    pub lost_anyway: u64,
     /// *caught up*: from the healing until every node of the fault was seen to have everything that the cluster had
     /// then, ms. Nodes
     /// are asked once a second, so it may have been up to a second earlier. `None` if it was not seen.

@@ -11,12 +11,16 @@ const LITTLE_S: f64 = 1.0;
 
 /// The quiet periods before `asked_s`, in order: those with the same rate of requests as then, without warm-ups, and
 /// without the
-/// times that an earlier fault may have disturbed.
-pub(super) fn before(asked_s: f64, phases: &Phases, earlier: &Disturbances) -> Vec<(f64, f64)> {
+/// times that an earlier fault may have disturbed. Each rate counts from `lead_s` after it begins.
+pub(super) fn before(
+    asked_s: f64,
+    (phases, lead_s): (&Phases, f64),
+    earlier: &Disturbances,
+) -> Vec<(f64, f64)> {
     let from_s = (asked_s - BACK_S).max(0.0);
     let (faults, warmups) = (earlier.between(from_s, asked_s), phases.warmups());
     let alike = phases.alike(asked_s).into_iter().filter_map(|(from, to)| {
-        let (from, to) = (from.max(from_s), to.min(asked_s));
+        let (from, to) = ((from + lead_s).max(from_s), to.min(asked_s));
         (from < to).then_some((from, to))
     });
     let alike: Vec<(f64, f64)> = alike.collect();
@@ -84,16 +88,20 @@ mod tests {
     #[test]
     fn a_warm_up_is_quiet_only_where_there_is_nothing_else() {
         let phases = load(&[(5, 100.0, true), (200, 100.0, false)]);
-        assert_eq!(before(15.0, &phases, &Disturbances::default()), [(5.0, 15.0)]);
-        assert_eq!(before(5.5, &phases, &Disturbances::default()), [(0.0, 5.0), (5.0, 5.5)]);
-        assert_eq!(before(100.0, &phases, &Disturbances::default()), [(40.0, 100.0)]);
+        assert_eq!(before(15.0, (&phases, 0.0), &Disturbances::default()), [(5.0, 15.0)]);
+        assert_eq!(before(5.5, (&phases, 0.0), &Disturbances::default()), [(0.0, 5.0), (5.0, 5.5)]);
+        assert_eq!(before(100.0, (&phases, 0.0), &Disturbances::default()), [(40.0, 100.0)]);
     }
 
     #[test]
     fn a_stage_of_another_rate_says_nothing_of_noise() {
         let phases = load(&[(10, 100.0, false), (10, 400.0, false), (10, 0.0, false), (10, 105.0, false)]);
-        assert_eq!(before(15.0, &phases, &Disturbances::default()), [(10.0, 15.0)]);
-        assert_eq!(before(35.0, &phases, &Disturbances::default()), [(0.0, 10.0), (30.0, 35.0)]);
-        assert_eq!(before(10.0, &phases, &Disturbances::default()), [], "nothing is known of this rate");
+        assert_eq!(before(15.0, (&phases, 0.0), &Disturbances::default()), [(10.0, 15.0)]);
+        assert_eq!(before(35.0, (&phases, 0.0), &Disturbances::default()), [(0.0, 10.0), (30.0, 35.0)]);
+        assert_eq!(
+            before(10.0, (&phases, 0.0), &Disturbances::default()),
+            [],
+            "nothing is known of this rate"
+        );
     }
 }

@@ -42,9 +42,9 @@ impl Waits {
         nearest_rank(answered.len(), q).map(|rank| answered[rank])
     }
 
-    /// How likely the next one is not answered. That is never 0, however many were (Laplace's rule).
-    pub(super) fn loss_rate(&self) -> f64 {
-        (self.0.len() - self.answered().len() + 1) as f64 / (self.0.len() + 2) as f64
+    /// How many were not answered, and how many there are.
+    pub(super) fn losses(&self) -> (f64, f64) {
+        ((self.0.len() - self.answered().len()) as f64, self.0.len() as f64)
     }
 
     /// Whether users were served about as well as `before`. If none was served before, they were not.

@@ -282,16 +282,24 @@ impl<'a> Service<'a> {
         if let Some((_, found)) = self.last_bad.get().filter(|(of, _)| *of == asked) {
             return found;
         }
-        let before = self.usual(before);
-        let is_bad = |second: &f64| {
-            self.looks.set(self.looks.get() + 1);
-            let waits = self.waits_between(*second, second + SECOND_S);
-            !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&before))
-        };
+        let is_bad = |second: &f64| self.is_bad_second(before, *second);
         let found =
             Vec::from_iter(seconds(from_s, from_s, limit_s)).into_iter().rfind(is_bad).unwrap_or(from_s);
         self.last_bad.set(Some((asked, found)));
         found
+    }
+
+    /// The beginning of the last bad second in this time that follows another. A single one may be chance.
+    pub(super) fn last_relapse(&self, before: &Baseline, from_s: f64, to_s: f64) -> Option<f64> {
+        let whole =
+            (1..((to_s - from_s) / SECOND_S) as u32).map(|place| from_s + f64::from(place) * SECOND_S);
+        whole.rev().find(|at_s| [*at_s, at_s - SECOND_S].iter().all(|at_s| self.is_bad_second(before, *at_s)))
+    }
+
+    fn is_bad_second(&self, before: &Baseline, from_s: f64) -> bool {
+        self.looks.set(self.looks.get() + 1);
+        let waits = self.waits_between(from_s, from_s + SECOND_S);
+        !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&self.usual(before)))
     }
 
     /// When the last operation between two times was due that was lost in a second in which more were lost than `before`.
@@ -376,9 +384,9 @@ impl<'a> Service<'a> {
         }
     }
 
-    /// How likely an operation was not answered before a fault.
-    pub(super) fn loss_rate(&self, before: &Baseline) -> f64 {
-        self.usual(before).all.loss_rate()
+    /// How many operations were not answered before a fault, and how many there were.
+    pub(super) fn losses(&self, before: &Baseline) -> (f64, f64) {
+        self.usual(before).all.losses()
     }
 
     /// When an operation was answered, or its user gave up or was refused, s.

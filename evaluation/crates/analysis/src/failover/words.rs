@@ -1,6 +1,6 @@
 //! Describes faults in words, in the same way in every format and figure.
 
-use loadgen_record::quantity::{counted, time, times};
+use loadgen_record::quantity::{counted, thousands, time, times};
 use loadgen_scenario::{client::OperationNames, fault::FaultKind};
 
 use super::{Elect, Failover, Recover, Unavailable};
@@ -149,7 +149,12 @@ pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
 pub fn impact(fault: &Failover) -> String {
     let lost = match fault.lost_work {
         0 => "no request lost".to_owned(),
-        count => format!("{} lost", counted(count, "request")),
+        count if fault.lost_anyway == 0 => format!("{} lost", counted(count, "request")),
+        count => format!(
+            "{} lost (about {} without a fault)",
+            counted(count, "request"),
+            thousands(fault.lost_anyway)
+        ),
     };
     match fault.recover {
         Recover::After { .. } if fault.impact.is_none() => lost,

@@ -7,6 +7,10 @@ const BINS: usize = 1000;
 const PAUSE: f64 = 3.0;
 /// Pauses take at least this share of the time. With random arrivals, they take a fifth.
 const PAUSED: f64 = 0.75;
+/// Pauses between batches differ by at most this factor.
+const IRREGULAR: usize = 3;
+/// A single pause lies between batches if it takes this share of the time. Otherwise it is an outage.
+const ALONE: f64 = 0.98;
 
 /// When the successes of a period arrived.
 #[derive(Debug, Clone)]
@@ -30,9 +34,12 @@ impl Arrivals {
         let pause = (PAUSE * BINS as f64 / all).max(PAUSE);
         let used = Vec::from_iter((0..BINS).filter(|bin| self.0[*bin] > 0));
         let pauses = Vec::from_iter(used.windows(2).filter(|pair| (pair[1] - pair[0]) as f64 >= pause));
-        let paused: usize = pauses.iter().map(|pair| pair[1] - pair[0]).sum();
+        let lengths = || pauses.iter().map(|pair| pair[1] - pair[0]);
+        let is_regular =
+            pauses.len() > 1 && lengths().max() <= lengths().min().map(|least| IRREGULAR * least);
+        let (paused, share) = (lengths().sum::<usize>(), if is_regular { PAUSED } else { ALONE });
         match (pauses.first(), used.first().zip(used.last())) {
-            (Some(&&[end, _]), Some((first, last))) if paused as f64 >= PAUSED * (last - first) as f64 => {
+            (Some(&&[end, _]), Some((first, last))) if paused as f64 >= share * (last - first) as f64 => {
                 let later: f64 = self.0[end + 1..].iter().copied().map(f64::from).sum();
                 // An outage at either end of the period is no pause between batches.
                 all.min(later * BINS as f64 / (last - end) as f64)
@@ -60,5 +67,7 @@ mod tests {
         let stalled =
             (0..120).map(|place| f64::from(if (30..60).contains(&place) { 60 } else { place }) / 120.0);
         assert_eq!(sustained(stalled), 120.0);
+        let refused = (0..150).chain(950..1000).map(|place| f64::from(place) / 1000.0);
+        assert_eq!(sustained(refused), 200.0);
     }
 }

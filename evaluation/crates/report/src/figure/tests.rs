@@ -533,10 +533,7 @@ fn a_close_up_shows_the_downtime_with_its_noise_and_a_longer_later_outage() {
         let impact = evaluation_analysis::failover::words::impact(fault);
         assert!(title.starts_with(&format!("Leader n2 killed: {impact}")), "{title}");
         let downtime = evaluation_analysis::failover::words::unavailable(&fault.unavailable);
-        assert!(
-            title.contains(&format!("{downtime} downtime")) && title.contains(noise),
-            "{title}"
-        );
+        assert!(title.contains(&format!("{downtime} downtime")) && title.contains(noise), "{title}");
         assert_eq!(title.contains("later outage of "), has_later, "{title}");
         let (main, (from, to)) = (fault.main_stretch(), closeup::View::of(&run, fault).range);
         assert!(from < fault.asked_s && main.stretch.to_s < to, "{name}: {from} {to} {main:?}");

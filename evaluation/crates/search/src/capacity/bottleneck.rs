@@ -160,7 +160,8 @@ mod tests {
         assert_eq!(blamed("", |step| step.shed = 500), "");
         assert_eq!(blamed(PROGRAM, |step| step.throughput = 99.0), "");
         let refusing = |step: &mut Figures| {
-            *step = Figures { success_rate_percent: Some(99.5), send_lag_p99_ms: Some(200.0), ..step.clone() };
+            *step =
+                Figures { success_rate_percent: Some(99.5), send_lag_p99_ms: Some(200.0), ..step.clone() };
         };
         assert_eq!(blamed("", refusing), "");
     }

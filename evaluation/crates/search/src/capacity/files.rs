@@ -119,8 +119,11 @@ fn steps(steps: &[Step]) -> Table {
         };
         let report = step.run.as_ref().map(|run| run.join(file::HTML).display().to_string());
         let rates = [place.to_string(), number(step.rate), number(figures.throughput)];
-        let answers =
-            [percent(figures.success_rate_percent.unwrap_or(0.0) / 100.0), latency(figures.p50_ms), latency(figures.p99_ms)];
+        let answers = [
+            percent(figures.success_rate_percent.unwrap_or(0.0) / 100.0),
+            latency(figures.p50_ms),
+            latency(figures.p99_ms),
+        ];
         rates.into_iter().chain(answers).map(Cell::from).chain([
             Cell::mark(step.outcome.name().replace('_', " "), verdict),
             step.reason.clone().unwrap_or_default().into(),

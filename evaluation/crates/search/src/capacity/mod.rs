@@ -224,8 +224,9 @@ impl Runner {
                 Ok(Some(Step { figures, run, .. })) => {
                     self.remove(run);
                     let is_quick = figures.p50_ms.is_some_and(|ms| usual_ms.is_none_or(|usual| ms <= usual));
-                    let succeeds =
-                        figures.success_rate_percent.is_some_and(|ratio| ratio > 0.9 * usual_ratio.unwrap_or(0.0));
+                    let succeeds = figures
+                        .success_rate_percent
+                        .is_some_and(|ratio| ratio > 0.9 * usual_ratio.unwrap_or(0.0));
                     if is_quick && succeeds {
                         break;
                     }

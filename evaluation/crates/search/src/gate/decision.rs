@@ -286,7 +286,7 @@ fn unseen(pairs: &[Pair<'_>], whole: &Whole<'_>, rows: &[Row], limits: &Limits) 
     if whole.iter().flat_map(|(_, pair)| pair[0].outages()).any(|(kind, _)| is_unseen(kind)) {
         let [faults, _] = MIN_FAULTS;
         unseen.push(format!(
-            "outages are not compared: that takes {faults} faults of one type on each side, in {MIN_RUNS} pairs"
+            "outages are not compared: that takes {faults} faults of one type and role on each side, in {MIN_RUNS} pairs"
         ));
     }
     unseen

@@ -93,14 +93,7 @@ fn faults_are_compared_with_the_same_faults_not_with_those_at_the_same_place() {
     };
     let overlay = overlay([with_two(true), with_two(false)]);
     let names: Vec<&str> = overlay.groups.iter().map(|group| group.name.as_str()).collect();
-    assert_eq!(
-        names,
-        [
-            "the load, without warm-up",
-            "fault 0: kill of the leader",
-            "fault 1: kill of n1"
-        ]
-    );
+    assert_eq!(names, ["the load, without warm-up", "fault 0: kill of the leader", "fault 1: kill of n1"]);
     assert_eq!(values(row(&overlay, Some(0), "injected")), [Some(15.0), None]);
     assert_eq!(values(row(&overlay, Some(1), "injected")), [Some(30.0), Some(30.0)]);
 }

@@ -1,4 +1,5 @@
 mod healing;
+mod impact;
 mod one_fault;
 mod several_faults;
 
