@@ -92,9 +92,7 @@ impl<'a> Exposed<'a> {
             else {
                 return end;
             };
-            // Good requests before a relapse say nothing about its density.
-            let dense = all.due_between(rest[count / 2], rest[count - 1].next_up()).len();
-            end = Some(after(all, rest[count - 1], (count - count / 2) as f64 / dense as f64));
+            end = after(all, &rest[..count]);
             (rest, first) = (&rest[count..], first + of);
         }
     }
@@ -102,26 +100,30 @@ impl<'a> Exposed<'a> {
     /// When requests stopped being slow, if the second from `bad_s` on was the last one that was not as good as `before`.
     pub(super) fn end_of_slowness(&self, before: &Baseline, bad_s: f64) -> Option<End> {
         let (all, usual) = (self.service.operations, self.service.usual(before));
-        let (mut slow, mut best, mut end) = (0.0, 0.0, None);
+        let (mut slow, mut best, mut own) = (Vec::new(), 0.0, 0);
         let requests = all.due_between(bad_s, (bad_s + SECOND_S).min(self.to_s).max(bad_s)).iter();
         let answered = requests.filter_map(|one| Some((one, milliseconds(one.latency_ns()?))));
         for ((one, ms), count) in answered.zip((1..).map(f64::from)) {
-            slow += f64::from(usual.quantile_ms(one.kind, 0.99).is_some_and(|p99_ms| ms > SLOWER * p99_ms));
-            if slow - SLOW_SHARE * count > best {
-                best = slow - SLOW_SHARE * count;
-                end = Some((one.due_s(), slow / count));
+            if usual.quantile_ms(one.kind, 0.99).is_some_and(|p99_ms| ms > SLOWER * p99_ms) {
+                slow.push(one.due_s());
+            }
+            let excess = slow.len() as f64 - SLOW_SHARE * count;
+            if excess > best {
+                (best, own) = (excess, slow.len());
             }
         }
-        end.map(|(last_s, share)| after(all, last_s, share))
+        after(all, &slow[..own])
     }
 }
 
-/// The end of a time in which this share of the requests suffered, the last of them at `last_s`. The next ones may have
-/// been spared by chance.
-fn after(all: Rows<'_, Operation>, last_s: f64, share: f64) -> End {
+/// The end of a time in which the requests that were due at these times suffered. The next ones may have been spared by chance.
+fn after(all: Rows<'_, Operation>, suffered_s: &[f64]) -> Option<End> {
+    // Good requests before a relapse say nothing about its density.
+    let (last_s, late) = (*suffered_s.last()?, &suffered_s[suffered_s.len() / 2..]);
+    let share = late.len() as f64 / all.due_between(late[0], last_s.next_up()).len() as f64;
     let spared = (RARELY.ln() / (1.0 - share.min(1.0)).ln()) as usize;
     let next = all.get(all.due_before(last_s.next_up()).saturating_add(spared));
-    (last_s, next.map_or(f64::INFINITY, |one| one.due_s()))
+    Some((last_s, next.map_or(f64::INFINITY, |one| one.due_s())))
 }
 
 /// Whether the second sample has more losses than chance explains: a G-test, since the first is only a sample too. Each is a

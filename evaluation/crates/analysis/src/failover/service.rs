@@ -13,7 +13,11 @@ use loadgen_record::{
 };
 use loadgen_scenario::OperationId;
 
-use super::{Again, Gap, answers::Answers, recovery::Waits};
+use super::{
+    Again, Gap,
+    answers::Answers,
+    recovery::{SLOWER, Waits},
+};
 use crate::downtime::{Stretch, Stretches, Sweep, demand};
 
 /// The first good second is searched for in steps of this length, s.
@@ -386,7 +390,14 @@ impl<'a> Service<'a> {
 
     /// How many operations were not answered before a fault, and how many there were.
     pub(super) fn losses(&self, before: &Baseline) -> (f64, f64) {
-        self.usual(before).all.losses()
+        // Those that were already late then, and timed out afterwards, are not part of the baseline.
+        let late_s = (before.to_s - SLOWER * before.p99_ms / 1e3).max(before.from_s);
+        let timeout_s = self.run.scenario.load.timeout.as_secs_f64() - EPSILON_S;
+        let timed_out = |one: &Operation| self.end_of(one) > before.to_s.max(one.due_s() + timeout_s);
+        let waiting =
+            self.lost.rows().due_between(before.from_s, late_s).iter().filter(timed_out).count() as f64;
+        let (lost, of) = self.usual(before).all.losses();
+        (lost + waiting, of + waiting)
     }
 
     /// When an operation was answered, or its user gave up or was refused, s.

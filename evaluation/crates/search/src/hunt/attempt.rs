@@ -38,6 +38,11 @@ use crate::hunt::{
 /// The history so far is checked for at most one part in this many of the time.
 const CHECK_PARTS: u32 = 20;
 
+/// The CPU time of this thread. Waiting for a busy machine must not postpone the next check.
+fn cpu_time() -> std::time::Duration {
+    rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
 /// The command line of the hidden subcommand that makes one run of a hunt.
 #[derive(Debug, Clone, Args)]
 pub struct AttemptArgs {
@@ -110,6 +115,7 @@ impl Parent {
         if next.is_none_or(|next| began < next) {
             return false;
         }
+        let cpu_before = cpu_time();
         let found = RunDirectory::peek(folder).map(|mut run| {
             // As if the run had ended here, and its latest read were the final one.
             (run.history_flaw, run.manifest.complete) = (None, true);
@@ -118,7 +124,7 @@ impl Parent {
         });
         let is_suspect =
             found.iter().flatten().any(|one| !self.args.tolerated.contains(&violation(one).signature()));
-        *next = (!is_suspect).then(|| began + began.elapsed() * CHECK_PARTS);
+        *next = (!is_suspect).then(|| began + (cpu_time() - cpu_before) * CHECK_PARTS);
         is_suspect
     }
 
