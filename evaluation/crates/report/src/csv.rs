@@ -16,6 +16,17 @@ use loadgen_record::{
 };
 use loadgen_scenario::{HistoryCheck, client::OperationNames};
 
+/// A number with six decimal places; empty if it is missing or infinite.
+pub fn digits(value: Option<f64>) -> String {
+    let value = value.filter(|value| value.is_finite());
+    value.map_or_else(String::new, |value| rounded(value).to_string())
+}
+
+/// Six decimal places: ratios close to 1 need them, and no value has more that matter.
+pub fn rounded(value: f64) -> f64 {
+    (value * 1e6).round() / 1e6
+}
+
 /// One row for each fault.
 pub fn failover(failovers: &[Failover], names: OperationNames) -> String {
     let columns: [Column<'_, Failover>; _] = [
@@ -93,9 +104,7 @@ pub fn load<'a>(curves: impl IntoIterator<Item = (&'a str, &'a Curve)>) -> Strin
             let (rates, throughput) =
                 ([point.rate, point.offered].map(Some), numbers(Some(&point.throughput)));
             let numbers = [&rates[..], &throughput, &errors[..1], &p50, &p99].concat();
-            rows.push(
-                [name.to_owned()].into_iter().chain(numbers.into_iter().map(crate::narrow::digits)).collect(),
-            );
+            rows.push([name.to_owned()].into_iter().chain(numbers.into_iter().map(digits)).collect());
         }
     }
     text(rows)

@@ -13,7 +13,7 @@ use loadgen_record::{
     read::RunDirectory,
 };
 
-use crate::words;
+use crate::{csv::digits, words};
 
 /// The note on a latency if requests were lost.
 pub const OF_SUCCESSES: &str = "successful requests only";
@@ -63,17 +63,6 @@ pub fn csv(rows: &[Row]) -> String {
         [combination, figure, unit.to_owned(), value, low, high, runs.to_string(), note]
     });
     crate::csv::table(head, rows)
-}
-
-/// A number with six decimal places; empty if it is missing or infinite.
-pub fn digits(value: Option<f64>) -> String {
-    let value = value.filter(|value| value.is_finite());
-    value.map_or_else(String::new, |value| rounded(value).to_string())
-}
-
-/// Six decimal places: ratios close to 1 need them, and no value has more that matter.
-pub fn rounded(value: f64) -> f64 {
-    (value * 1e6).round() / 1e6
 }
 
 /// What the figure `throughput` is in a load with this curve.

@@ -415,7 +415,10 @@ impl<'a> Service<'a> {
         let demand = demand(self.run);
         Period::of(
             &self.main,
-            self.operations.due_between(from_s, to_s).iter().filter(|one| demand(one).end_s <= to_s),
+            self.operations
+                .due_between(from_s, to_s)
+                .iter()
+                .filter(|one| demand(one).end_s < to_s - EPSILON_S),
         )
     }
 

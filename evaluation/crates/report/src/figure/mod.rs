@@ -81,7 +81,7 @@ impl Figure {
                 panel.series.iter().flat_map(|one| one.points.iter().map(|point| (&one.name, point)));
             points.map(|(name, point)| {
                 let (low, high) = point.interval.unzip();
-                let [x, y, low, high] = [Some(point.x), Some(point.y), low, high].map(crate::narrow::digits);
+                let [x, y, low, high] = [Some(point.x), Some(point.y), low, high].map(crate::csv::digits);
                 [panel.x.name.clone(), panel.y.name.clone(), name.clone(), x, y, low, high]
             })
         });

@@ -56,7 +56,13 @@ pub(super) fn draw(source: &Drawing) -> Drawing {
             let is_whole = is_whole.into_iter().all(|point| point.x.fract() == 0.0);
             for tick in ticks(&panel.x, &x, 6).filter(|tick| !is_whole || tick.fract() == 0.0) {
                 drawing.line(vec![(x.at(tick), y), (x.at(tick), y + 4.0)], 1.0, palette::FRAME);
-                drawing.say(number(tick), (x.at(tick), y + ROW + 1.0), Anchor::Middle, palette::TEXT);
+                let last = Canvas::COLUMN.width - 1.0 - text_width(&number(tick), 12.0, false) / 2.0;
+                drawing.say(
+                    number(tick),
+                    (x.at(tick).min(last), y + ROW + 1.0),
+                    Anchor::Middle,
+                    palette::TEXT,
+                );
             }
             y += 2.0 * ROW + 1.0;
             drawing.say(fitted(&panel.x.name), ((LEFT + RIGHT) / 2.0, y), Anchor::Middle, palette::TEXT);

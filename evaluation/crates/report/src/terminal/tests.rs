@@ -9,7 +9,11 @@ fn assert_summary(run: &RunDirectory, start: &str, parts: &[&str]) {
     let text = render(run, &assess(run), Path::new("report.html"), Detail::Brief);
     assert!(text.starts_with(start) && text.contains("\n\nplot:   figures/"), "{text}");
     assert!(text.ends_with(".png\ntable:  summary.csv\nreport: report.html\n"), "{text}");
-    assert!(text.lines().count() <= 24 && text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+    // The headline stays one line, for scripts.
+    assert!(
+        text.lines().count() <= 24 && text.lines().skip(1).all(|line| line.chars().count() <= WIDTH),
+        "{text}"
+    );
     assert!(!text.contains("examined"), "{text}");
     for part in parts {
         assert!(text.contains(part), "{part} is not in {text}");

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
+    csv::digits,
     document,
     figure::{self, CapacityPoint, Figure},
     file,
-    narrow::digits,
     page::{heading, inline, page},
     table::{Cell, Column, Table},
     write_files,

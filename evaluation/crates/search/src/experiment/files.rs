@@ -1,11 +1,6 @@
 //! The tables of an experiment, as CSV.
 
-use evaluation_report::{
-    csv,
-    figure::NodeTasks,
-    file,
-    narrow::{self, digits},
-};
+use evaluation_report::{csv, csv::digits, figure::NodeTasks, file, narrow};
 
 use super::{
     report::{FIGURES, Made},

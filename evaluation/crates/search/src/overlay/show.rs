@@ -4,11 +4,11 @@ use std::path::Path;
 
 use evaluation_report::{
     csv,
+    csv::{digits, rounded},
     document::{self, Document, Format},
     environment,
     figure::Figure,
     file, link,
-    narrow::{digits, rounded},
     table::{Cell, Column, Table},
     words::MANY_FAULTS,
 };
