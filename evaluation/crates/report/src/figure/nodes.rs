@@ -144,10 +144,15 @@ fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failove
         }
         plot.frame(&mut drawing);
         let name = if unit == " MiB" { format!("{title} (MiB)") } else { title.to_owned() };
+        let is_minor = drawing.panels.len() >= 2;
         let panel = plot::over_time(&mut drawing, linear(name), failovers);
-        panel.is_minor = !PANELS[..2].iter().any(|main| main.title == title);
+        panel.is_minor = is_minor;
         for (id, own) in ids.iter().zip(lines) {
-            panel.add(run.label(*id), own);
+            // A point without a value interrupts the line.
+            let pieces = own.chunk_by(|one, next| next.0 - one.0 <= GAP_S);
+            let points =
+                pieces.flat_map(|piece| [(piece[0].0, f64::NAN)].into_iter().chain(piece.iter().copied()));
+            panel.add(run.label(*id), points.skip(1));
         }
         y = top + HEIGHT + 40.0;
     }

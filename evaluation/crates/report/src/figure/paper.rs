@@ -73,7 +73,7 @@ pub(super) fn draw(source: &Drawing) -> Drawing {
         y += ROW;
         drawing.say(fitted(remark), (4.0, y), Anchor::Start, palette::TEXT);
     }
-    drawing.height = y + 4.0;
+    drawing.height = y.max(ROW) + 4.0;
     drawing
 }
 

@@ -125,7 +125,11 @@ fn every_figure_is_painted_as_png_and_svg() {
 
 #[test]
 fn every_figure_has_its_points_and_a_version_for_a_column() {
-    for figure in figures(&SyntheticRun::many_kills(11).run()) {
+    let mut run = SyntheticRun::many_kills(11).run();
+    // As in a simulated run.
+    run.nodes.iter_mut().for_each(|sample| (sample.cpu_percent, sample.memory_bytes) = (0.0, 0));
+    for figure in figures(&run) {
+        assert!(figure.for_paper().unwrap().drawing.height > 100.0, "{}", figure.name);
         assert!(figure.csv().lines().count() > 1, "{}", figure.name);
         assert!(!figure.caption.contains("p99") || figure.name != "ecdf", "{}", figure.caption);
         let paper = figure.for_paper().unwrap();
