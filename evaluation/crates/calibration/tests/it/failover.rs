@@ -111,7 +111,8 @@ fn the_bounds_of_a_failover_contain_the_truth() {
         let width = if only.is_some() { 30 } else { 4 } * 1_000 / rate + latency.least;
         let downtime = outputs.figure("fault-0.downtime");
         let (low, high) = downtime.bounds();
-        assert_bounded("downtime", (low, high), (length, length), width);
+        // The simulated clock sends a request up to 1 ms after it is due, and that wait counts.
+        assert_bounded("downtime", (low, high), (length, length + 1), width);
         assert_near("failover.csv", row.number("downtime_at_least_ms"), low, 0.0);
         assert_near("summary.json", fault["downtime"]["at_most_ms"].as_f64().unwrap(), high, 0.0);
         assert_eq!(row.text("downtime_operation"), only.map_or("", OperationKind::name));
@@ -134,7 +135,7 @@ fn the_bounds_of_a_failover_contain_the_truth() {
             assert_bounded(
                 "later outage",
                 outputs.figure("fault-0.later_outage").bounds(),
-                (later, later),
+                (later, later + 1),
                 4_000 / rate + latency.least,
             );
             assert!(fault["later_outage"]["operation"].is_null(), "all kinds had it");
