@@ -6,6 +6,7 @@ use std::{
 };
 
 use tokio::time::Instant;
+use veil_crypto::identity::CHALLENGE_LIFETIME_MS;
 use veil_wire::client::Asked;
 
 use crate::ClientError;
@@ -79,7 +80,10 @@ impl Attempts {
 
     /// The result after one attempt was declined. The error is certain only if no other attempt is open.
     pub(super) fn declined(mut self, error: ClientError) -> ClientError {
-        match self.open() > 0 {
+        // All attempts have the same proof. Until its challenge may have expired, the leader refuses all or none.
+        let refuses_all = error == ClientError::NotProven
+            && self.began.elapsed() < Duration::from_millis(CHALLENGE_LIFETIME_MS / 2);
+        match self.open() > 0 && !refuses_all {
             true => {
                 self.last = error.to_string();
                 self.give_up()
@@ -101,5 +105,22 @@ impl Attempts {
         let pause = self.pause;
         self.pause = (pause * 2).min(PAUSE_MAX);
         pause
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veil_wire::client::Request;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wrong_proof_is_certain_although_an_attempt_was_abandoned() {
+        let abandoned =
+            || Attempts::new(&Asked { session: None, request: Request::Status }, 1, Instant::now());
+        assert_eq!(abandoned().declined(ClientError::NotProven), ClientError::NotProven);
+        let old = abandoned();
+        tokio::time::advance(Duration::from_millis(CHALLENGE_LIFETIME_MS)).await;
+        assert!(matches!(old.declined(ClientError::NotProven), ClientError::OutcomeUnknown { .. }));
     }
 }
