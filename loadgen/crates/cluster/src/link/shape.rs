@@ -20,6 +20,11 @@ pub struct Shape {
 }
 
 impl Shape {
+    /// Whether a caller learns that the node at the link's end is down. No refusal comes through a silent cut.
+    pub fn refuses(&self) -> bool {
+        self.is_refused && self.cuts == 0
+    }
+
     /// Whether nothing passes.
     pub fn is_cut(&self) -> bool {
         self.cuts > 0 || self.resets > 0

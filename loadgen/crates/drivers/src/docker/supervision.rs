@@ -102,6 +102,7 @@ impl Supervision for ContainerCluster {
         Box::pin(async move {
             let container = self.container(id).ok().filter(|_| self.is_supervised(id))?;
             let (state, evidence) = container.reap().await?;
+            self.fabric.iter().for_each(|fabric| fabric.links().set_down(id, true));
             let is_success = state.exit_code == Some(0);
             let age = age(&state);
             let restart = container.policy.lock().as_mut().map(|policy| policy.on_exit(is_success, age));

@@ -232,6 +232,13 @@ impl Router {
             from => self.links.lanes((from, callee.id)),
         };
         let Some(lanes) = lanes else { return };
+        if let Gate::Socks(node) = gate {
+            let is_refused = self.links.shape((node, callee.id)).refuses();
+            let reply = [5, if is_refused { SOCKS_REFUSED } else { 0 }, 0, 1, 0, 0, 0, 0, 0, 0];
+            if caller.write_all(&reply).await.is_err() || is_refused {
+                return;
+            }
+        }
         let target = SocketAddr::new(callee.direct, port);
         let on_connect = |source| {
             self.monitor.proxied.lock().insert((source, target));
@@ -296,8 +303,11 @@ impl Network for ProbeNetwork {
     }
 }
 
-/// Agrees to what the client of a SOCKS proxy asks for (RFC 1928), and returns the port to which it wants to connect.
-/// It must name an IPv4 address, which does not matter.
+/// The reply of a SOCKS proxy whose target has refused the connection.
+const SOCKS_REFUSED: u8 = 5;
+
+/// Reads the request to a SOCKS proxy (RFC 1928), and returns the port to which the client wants to connect. The request
+/// must name an IPv4 address, which does not matter.
 async fn socks_handshake(client: &mut TcpStream) -> io::Result<u16> {
     let _version = client.read_u8().await?;
     let methods = client.read_u8().await?;
@@ -306,7 +316,5 @@ async fn socks_handshake(client: &mut TcpStream) -> io::Result<u16> {
     client.write_all(&[5, 0]).await?;
     // Version, command, a reserved byte, the type of the address, and the address.
     client.read_exact(&mut [0_u8; 8]).await?;
-    let port = client.read_u16().await?;
-    client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await?;
-    Ok(port)
+    client.read_u16().await
 }

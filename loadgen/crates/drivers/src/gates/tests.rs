@@ -129,7 +129,8 @@ async fn sockets_between_nodes_are_a_bypass() {
 async fn a_server_reaches_the_others_through_its_socks_proxy() {
     let (gates, placements, _servers) = gates(HOST).await;
     gates.links().change(&[(1, 2)], &|shape| shape.resets += 1);
-    for (to, answer) in [(1, None), (2, Some(3))] {
+    for (to, is_down, reply, answer) in [(1, false, 0, None), (2, false, 0, Some(3)), (2, true, 5, None)] {
+        gates.links().set_down(placements[to].id, is_down);
         let mut stream = TcpStream::connect(placements[0].socks.unwrap()).await.unwrap();
         let port = placements[to].ports[0].1;
         // What Go sends.
@@ -139,7 +140,7 @@ async fn a_server_reaches_the_others_through_its_socks_proxy() {
         stream.write_all(&port.to_be_bytes()).await.unwrap();
         let mut agreed = [0; 10];
         stream.read_exact(&mut agreed).await.unwrap();
-        assert_eq!(agreed[..2], [5, 0]);
+        assert_eq!(agreed[..2], [5, reply]);
         assert_eq!(stream.read_u8().await.ok(), answer);
     }
 }

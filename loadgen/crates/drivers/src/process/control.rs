@@ -19,7 +19,7 @@ impl NodeControl for Processes {
     fn kill(&self, node: NodeId) -> DriverFuture<'_> {
         // Before the kill, because the other nodes call again as soon as their connections close.
         Box::pin(async move {
-            self.set_down(node, true);
+            self.wiring.fabric.iter().for_each(|fabric| fabric.links().set_down(node, true));
             self.control(node, |node| node.process.kill()).await
         })
     }
@@ -27,8 +27,7 @@ impl NodeControl for Processes {
     fn stop(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(self.control(node, async |node| {
             let spec = node.spec();
-            let stopped = node.process.stop(spec.stop_signal, spec.stop_timeout).await;
-            stopped.inspect(|()| self.set_down(node.process.id, true))
+            node.process.stop(spec.stop_signal, spec.stop_timeout).await
         }))
     }
 
@@ -123,10 +122,6 @@ impl Processes {
             Err(_) if self.disks.excuses(id) && node.process.group().await.is_none() => Ok(()),
             done => done,
         }
-    }
-
-    pub(super) fn set_down(&self, node: NodeId, is_down: bool) {
-        self.wiring.fabric.iter().for_each(|fabric| fabric.links().set_down(node, is_down));
     }
 
     /// Cuts or restores all links of a node, unless links are direct.

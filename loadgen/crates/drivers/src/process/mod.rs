@@ -29,7 +29,11 @@ use loadgen_cluster::{
 };
 use parking_lot::Mutex;
 use rustix::process::Pid;
-use tokio::{process::Command, task::spawn_blocking, time::timeout};
+use tokio::{
+    process::Command,
+    task::{JoinSet, spawn_blocking},
+    time::timeout,
+};
 use veil_types::{Member, NodeId};
 
 use self::{
@@ -65,6 +69,8 @@ struct Node {
     installed: Mutex<Installed>,
     /// Whether a power cut has silenced its links.
     is_silent: AtomicBool,
+    /// Marks the node as down in the link proxy once its process exits, also by itself.
+    exit_watch: Mutex<JoinSet<()>>,
 }
 
 /// What a node starts with.
@@ -127,7 +133,14 @@ impl Processes {
             let spec = Arc::new(system.node(&placements, index, Incarnation::FIRST)?);
             let installed = Installed { incarnation: Incarnation::FIRST, spec, has_data: false }.into();
             let process = Supervised::new(placements[index].id, folders.log.clone());
-            nodes.push(Node { index, process, folders, is_silent: false.into(), installed });
+            nodes.push(Node {
+                index,
+                process,
+                folders,
+                is_silent: false.into(),
+                installed,
+                exit_watch: Mutex::default(),
+            });
         }
         let data = nodes.iter().map(|node| (node.process.id, node.folders.data.clone())).collect();
         let disks = Disks::mount(&options, data).await?;
@@ -220,10 +233,20 @@ impl Processes {
         self.initialise(node).await?;
         let spec = node.spec();
         let process = &node.process;
-        self.set_down(process.id, false);
         // At once: a connection that the node opened before this would count as a client's.
         let assign = |root| {
-            self.wiring.fabric.iter().for_each(|fabric| fabric.assign(process.id, root));
+            if let Some(fabric) = &self.wiring.fabric {
+                fabric.assign(process.id, root);
+                let mut watch = node.exit_watch.lock();
+                watch.abort_all();
+                let (links, id, exit) = (fabric.links().clone(), process.id, running::exit_of(root));
+                links.set_down(id, false);
+                watch.spawn(async move {
+                    if exit.await.is_ok() {
+                        links.set_down(id, true);
+                    }
+                });
+            }
             self.disks.forget_errors(process.id);
         };
         node.rotate_assertions()?;

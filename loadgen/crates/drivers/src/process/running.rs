@@ -1,6 +1,6 @@
 //! One process: started, signalled, and watched.
 
-use std::{process::Stdio, time::Duration};
+use std::{io, process::Stdio, time::Duration};
 
 use loadgen_cluster::{
     DriverError,
@@ -8,15 +8,24 @@ use loadgen_cluster::{
     launch::{dismiss, pid_of},
     log::Log,
 };
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use tokio::{
-    io::{AsyncBufReadExt, BufReader},
+    io::{AsyncBufReadExt, BufReader, unix::AsyncFd},
     process::{Child, ChildStdin, Command},
 };
 use veil_types::NodeId;
 
 use super::duty::{Duty, Group};
 use crate::procfs::Process;
+
+/// Completes when this child exits, and does not reap it.
+pub(super) fn exit_of(child: Pid) -> impl Future<Output = io::Result<()>> {
+    let pidfd = pidfd_open(child, PidfdFlags::empty());
+    #[expect(deprecated, reason = "its successor is unsafe; an OwnedFd keeps its number as long as it lives")]
+    async move {
+        AsyncFd::new(pidfd?)?.readable().await.map(drop)
+    }
+}
 
 /// A node's process. It ends by itself when its standard input closes.
 #[derive(Debug)]
@@ -42,7 +51,7 @@ impl Drop for Running {
 
 impl Running {
     /// How it has exited, if it has.
-    pub(super) fn try_wait(&mut self) -> std::io::Result<Option<std::process::ExitStatus>> {
+    pub(super) fn try_wait(&mut self) -> io::Result<Option<std::process::ExitStatus>> {
         loadgen_sandbox::clock::untraced(|| self.child.try_wait())
     }
 
@@ -59,7 +68,7 @@ impl Running {
     }
 
     /// Kills the node, and waits until it is gone.
-    pub(super) async fn kill(&mut self) -> std::io::Result<()> {
+    pub(super) async fn kill(&mut self) -> io::Result<()> {
         if !self.is_supervisor {
             return self.child.kill().await;
         }
