@@ -27,7 +27,7 @@ ROOT = Path(__file__).resolve().parent.parent
 EVALUATION = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--"]
 
 # The figures that each scenario is run for, as experiment.csv names them.
-PAUSE, KILL, CUT = ([f"{fault}.downtime.{q}" for q in ("p50", "p99")] for fault in ("pause", "kill", "ignore"))
+PAUSE, KILL, CUT = ([f"{fault}.downtime.{q}" for q in ("p50", "max")] for fault in ("pause", "kill", "ignore"))
 SCENARIOS = {
     "failover": PAUSE + KILL,
     "etcd-defaults": PAUSE + KILL,

@@ -165,9 +165,9 @@ fn downtime(lines: &[Line]) -> Option<String> {
     let each = fault_kinds(lines).into_iter().filter_map(|kind| {
         let [(quick, short), (slow, long)] = extremes(lines, |line| median(line, kind))?;
         Some(match std::ptr::eq(quick, slow) {
-            true => format!("after a {kind} {}", in_context(quick, kind)?),
+            true => format!("after {kind}: {}", in_context(quick, kind)?),
             false => format!(
-                "after a {kind} (lower bound) from {}{} with {} to {} with {}",
+                "after {kind} (lower bound): from {}{} with {} to {} with {}",
                 length(short),
                 if quick.context.get(kind).and_then(|one| one.noise_ms).is_some_and(|ms| short <= ms) {
                     " (within noise)"

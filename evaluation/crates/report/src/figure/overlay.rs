@@ -138,10 +138,12 @@ fn drawn<'a>(trace: &Trace<'a>) -> impl Iterator<Item = &'a KindFigures> + use<'
 pub(super) fn heading(drawing: &mut Drawing, title: &str, details: &[String], labels: &[String]) -> f64 {
     let mut y = plot::title(drawing, title, details) + 4.0;
     for (place, label) in labels.iter().enumerate() {
-        y += ROW;
-        drawing.line(vec![(LEFT, y - 4.5), (LEFT + 22.0, y - 4.5)], 3.0, palette::run(place));
-        let label = plot::shortened(label, 12.0, false, RIGHT - LEFT - 32.0);
-        drawing.say(label, (LEFT + 32.0, y), Anchor::Start, palette::TEXT);
+        let middle = y + ROW - 4.5;
+        drawing.line(vec![(LEFT, middle), (LEFT + 22.0, middle)], 3.0, palette::run(place));
+        for line in plot::wrap(label, 12.0, false, RIGHT - LEFT - 32.0) {
+            y += ROW;
+            drawing.say(line, (LEFT + 32.0, y), Anchor::Start, palette::TEXT);
+        }
     }
     y
 }

@@ -166,25 +166,22 @@ pub fn title(drawing: &mut Drawing, result: &str, details: &[String]) -> f64 {
     let mut letters = result.chars();
     let result = String::from_iter(letters.next().into_iter().flat_map(char::to_uppercase).chain(letters));
     let mut y = 6.0;
-    for line in wrap(&result, 17.0, true) {
+    for line in wrap(&result, 17.0, true, RIGHT - LEFT) {
         y += 23.0;
         drawing.head(line, (LEFT, y), 17.0);
     }
-    for line in details.iter().flat_map(|detail| wrap(detail, 12.0, false)) {
+    for line in details.iter().flat_map(|detail| wrap(detail, 12.0, false, RIGHT - LEFT)) {
         y += 18.0;
         drawing.say(line, (LEFT, y), Anchor::Start, palette::QUIET);
     }
     y
 }
 
-/// Breaks a text into lines as wide as a panel. What does not fit into three is left out.
-fn wrap(text: &str, size: f64, bold: bool) -> Vec<String> {
+/// Breaks a text into lines of this width. What does not fit into three is left out.
+pub fn wrap(text: &str, size: f64, bold: bool, width: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in escape::line(&String::from_iter(text.chars().take(MAX_LETTERS))).split_whitespace() {
-        match lines
-            .last_mut()
-            .filter(|line| text_width(&format!("{line} {word}"), size, bold) <= RIGHT - LEFT)
-        {
+        match lines.last_mut().filter(|line| text_width(&format!("{line} {word}"), size, bold) <= width) {
             Some(line) => *line += &format!(" {word}"),
             None => lines.push(word.to_owned()),
         }
@@ -193,7 +190,7 @@ fn wrap(text: &str, size: f64, bold: bool) -> Vec<String> {
         let rest = lines.split_off(2).join(" ");
         lines.push(rest);
     }
-    lines.iter().map(|line| shortened(line, size, bold, RIGHT - LEFT)).collect()
+    lines.iter().map(|line| shortened(line, size, bold, width)).collect()
 }
 
 /// As much of a text as fits this width, pixels. Users' names can have any length.

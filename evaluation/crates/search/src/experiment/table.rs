@@ -25,9 +25,10 @@ use crate::runs::{Metric, Quantile, Run, Time};
 /// The number of resamples that show how much a quantile varies.
 const RESAMPLES: usize = 2_000;
 /// What an experiment says about the faults of each type.
-const OF_FAULTS: [(Time, Quantile); 5] = [
+const OF_FAULTS: [(Time, Quantile); 6] = [
     (Time::Downtime, Quantile::P50),
     (Time::Downtime, Quantile::P99),
+    (Time::Downtime, Quantile::Max),
     (Time::DowntimeAtMost, Quantile::P50),
     (Time::Noise, Quantile::P50),
     (Time::LaterOutage, Quantile::Max),
@@ -148,9 +149,11 @@ fn row(letter: char, measured: &[&Measured], verdicts: String) -> Row {
         let times = |time| {
             Vec::from_iter(runs.iter().filter_map(|run| Some(run.times(time, kind)?.sorted().to_vec())))
         };
-        let [median, _, at_most, noise, later] = OF_FAULTS.map(|(time, which)| {
-            // Without resamples, there is no interval. Only the downtime needs one.
-            let (times, resamples) = (times(time), if time == Time::Downtime { RESAMPLES } else { 0 });
+        let [median, _, _, at_most, noise, later] = OF_FAULTS.map(|(time, which)| {
+            // Without resamples, there is no interval. No resample exceeds the maximum, so an interval of it would mislead.
+            let has_interval = time == Time::Downtime && which != Quantile::Max;
+            let (times, resamples) = (times(time), if has_interval { RESAMPLES } else { 0 });
+            Distribution::from_iter(times.concat()).supported_quantile(which.share())?;
             let interval = quantile(&times, which.share(), resamples, &mut ChaCha8Rng::seed_from_u64(1))?;
             values
                 .insert(Metric::Faults(time, which, kind.to_owned()), Value { interval, runs: times.len() });
@@ -325,5 +328,16 @@ mod tests {
         assert_eq!(one.line.medians["kill"].value, 20.0);
 
         assert_eq!(columns(&rows).len(), 4);
+    }
+
+    #[test]
+    fn a_p99_of_downtimes_needs_a_hundred_faults_in_all_runs() {
+        let figures = |each: usize| {
+            let outages = Vec::from_iter((1..=each).map(|ms| ms as f64));
+            let row = rows(&[run(1, 1.0, &outages, None), run(1, 1.0, &outages, None)]).remove(0);
+            Vec::from_iter(row.narrow().map(|row| row.figure).filter(|figure| figure.starts_with("kill.")))
+        };
+        assert_eq!(figures(49), ["kill.downtime.p50", "kill.downtime.max"]);
+        assert_eq!(figures(50), ["kill.downtime.p50", "kill.downtime.p99", "kill.downtime.max"]);
     }
 }
