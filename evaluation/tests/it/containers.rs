@@ -34,7 +34,7 @@ do = "kill"
 target = "leader"
 heal = "2s"
 [pass]
-limits = ["ok_ratio == 1"]
+limits = ["success_rate == 1"]
 # Without "in_time": a busy machine may stall for more than a second.
 implied = ["every_stage", "recovered", "half_answered", "whole_history"]
 "#;

@@ -18,7 +18,7 @@ timeout = "10s"
 stages = [{ for = "2s", rate = 40 }]
 mix = { register = 1, seal = 1, view = 2 }
 [pass]
-limits = ["ok_ratio >= 0.99", "failed == 0"]
+limits = ["success_rate >= 0.99", "failed == 0"]
 # Without "in_time": a busy machine may stall for more than a second.
 implied = ["every_stage", "recovered", "half_answered", "whole_history"]
 "#;

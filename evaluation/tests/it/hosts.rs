@@ -43,7 +43,7 @@ do = "replace"
 target = "n3"
 heal = "1s"
 [pass]
-limits = ["ok_ratio >= 0.9"]
+limits = ["success_rate >= 0.9"]
 "#;
 
 /// A generator that has recorded so much has loaded the cluster for some time, bytes.

@@ -109,7 +109,7 @@ heal = "2s"
     let faults = summary["faults"].as_array().unwrap();
     assert_eq!(faults.len(), 2, "{summary:#}");
     // The majority went on without the leader that was cut off.
-    assert!(faults[0]["elect_ms"].as_f64().is_some(), "{}", faults[0]);
+    assert!(faults[0]["elect_at_most_ms"].as_f64().is_some(), "{}", faults[0]);
     assert_eq!(check(&summary, "converged")["result"], "pass");
 }
 
@@ -154,14 +154,15 @@ heal = "300ms"
 #[test]
 fn an_impossible_limit_exits_1_and_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let scenario = scenario("", "\"ok_ratio < 0.01\", \"shed == 0\"").replace("for = \"9s\"", "for = \"2s\"");
+    let scenario =
+        scenario("", "\"success_rate < 0.01\", \"shed == 0\"").replace("for = \"9s\"", "for = \"2s\"");
     let output = run_with(folder.path(), &scenario, &["--driver=simulated"]);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(1), "{summary:#}");
     let broken: Vec<_> =
         summary["limits"].as_array().unwrap().iter().filter(|limit| limit["holds"] == false).collect();
     assert_eq!(broken.len(), 1);
-    assert_eq!(broken[0]["text"], "ok_ratio < 0.01");
+    assert_eq!(broken[0]["text"], "success_rate < 0.01");
 }
 
 #[test]

@@ -90,7 +90,7 @@ heal = "5s"
     let version = summary["environment"]["server_version"].as_str().unwrap();
     assert!(version.starts_with("etcd Version: 3."), "{version}");
     for fault in summary["faults"].as_array().unwrap() {
-        assert!(fault["elect_ms"].as_f64().is_some_and(|elect_ms| elect_ms > 100.0), "{fault:#}");
+        assert!(fault["elect_at_most_ms"].as_f64().is_some_and(|elect_ms| elect_ms > 100.0), "{fault:#}");
     }
     assert!(summary["operations"]["ok"].as_u64().unwrap() > 600, "{summary:#}");
 }
@@ -113,7 +113,7 @@ mix = { view = 50, discover = 20, seal = 10, grant = 10, register = 5, revoke = 
         let fault = format!("[[fault]]\nat = '1s'\ndo = '{cut}'\ntarget = 'leader'\nheal = '6s'");
         let (output, summary) = run(folder.path(), "system = \"etcd\"", load, &fault);
         assert_eq!(output.status.code(), Some(0), "{cut}: {summary:#}");
-        let took = &summary["faults"][0]["elect_ms"];
+        let took = &summary["faults"][0]["elect_at_most_ms"];
         assert!(took.as_f64().is_some_and(|took| took > 100.0), "{cut}: {summary:#}");
         assert!(summary["operations"]["ok"].as_u64().unwrap() > 100, "{cut}: {summary:#}");
     }
@@ -335,7 +335,7 @@ mix = { view = 50, discover = 20, seal = 10, grant = 10, register = 5, revoke = 
                 format!("[[fault]]\nat = \"2s\"\ndo = \"{lost}\"\ntarget = \"leader\"\nheal = \"11s\"");
             let (_, summary) = run(folder.path(), "system = \"galera\"", load, &fault);
             assert_right(&summary);
-            let took = &summary["faults"][0]["elect_ms"];
+            let took = &summary["faults"][0]["elect_at_most_ms"];
             assert!(took.as_f64().is_some_and(|took| took > 1000.0), "{lost}: {summary:#}");
         }
     }

@@ -89,8 +89,12 @@ fn a_limit_within_the_error_of_a_histogram_is_undecided() {
 
 #[test]
 fn a_run_that_was_killed_is_read_as_far_as_it_got() {
-    let folder =
-        written(&LoadTest { rate: 2000, seconds: 5, limits: vec!["ok_ratio == 1"], ..LoadTest::default() });
+    let folder = written(&LoadTest {
+        rate: 2000,
+        seconds: 5,
+        limits: vec!["success_rate == 1"],
+        ..LoadTest::default()
+    });
     let path = |name| folder.path().join(name);
     std::fs::rename(path(recorded::MANIFEST), path(recorded::UNFINISHED)).unwrap();
     let history = std::fs::File::options().write(true).open(path(recorded::HISTORY)).unwrap();

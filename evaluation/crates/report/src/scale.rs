@@ -93,7 +93,7 @@ fn write_a_long_load_test() {
     let starts = (1..=count).map(|fault| (seconds * fault / (count + 1)) as f64);
     let faults: Vec<_> = starts.map(|from_s| (from_s, from_s + 1.0)).collect();
     std::fs::create_dir_all(&folder).unwrap();
-    let limits = vec!["p99 < 50ms", "ok_ratio >= 0.9"];
+    let limits = vec!["p99 < 50ms", "success_rate >= 0.9"];
     LoadTest { rate, seconds, refusals: faults.clone(), faults, limits, ..LoadTest::default() }
         .write(&folder);
     assert_eq!(RunDirectory::open_lean(&folder).unwrap().rows().len() as u64, rate * seconds);

@@ -146,12 +146,12 @@ fn summary_json_has_the_keys_that_scripts_read() {
             "kind",
             "target",
             "injected_at_s",
-            "elect_ms",
+            "elect_at_most_ms",
             "downtime",
             "later_outage",
             "distinguishable",
             "longest_gap_ms",
-            "recover_ms",
+            "recover_at_least_ms",
             "lost_work",
         ],
     );
@@ -166,10 +166,7 @@ fn summary_json_has_the_keys_that_scripts_read() {
 
     let fault = &summary["faults"][0];
     assert_eq!((&fault["kind"], &fault["target"]), (&"kill".into(), &"leader".into()));
-    assert_eq!(
-        ["elect_at_least_ms", "elect_at_most_ms", "elect_ms"].map(|key| &fault[key]),
-        [298.0, 300.0, 300.0]
-    );
+    assert_eq!(["elect_at_least_ms", "elect_at_most_ms"].map(|key| &fault[key]), [298.0, 300.0]);
     let operations = &summary["operations"];
     let sum: u64 =
         ["view", "discover", "grant"].iter().map(|kind| operations[kind]["offered"].as_u64().unwrap()).sum();
@@ -334,12 +331,12 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     let kinds = &summary["fault_kinds"];
     assert_eq!((&kinds[0]["kind"], &kinds[0]["n"]), (&"kill".into(), &100.into()));
     for figure in [
-        "elect_ms",
+        "elect_at_most_ms",
         "downtime_at_least_ms",
         "downtime_at_most_ms",
         "noise_ms",
         "longest_gap_ms",
-        "recover_ms",
+        "recover_at_least_ms",
     ] {
         for key in ["n", "endless", "p50", "p90", "p99", "max"] {
             assert!(kinds[0][figure][key].is_number(), "{figure}.{key} in {kinds}");

@@ -286,7 +286,7 @@ fn samples(end_s: f64, noise: &mut Noise, events: &[Event]) -> Vec<NodeSample> {
 }
 
 fn pass() -> Pass {
-    let limits = ["fault[*].downtime <= 1s", "ok_ratio >= 0.99", "view.p99 < 50ms @ steady"];
+    let limits = ["fault[*].downtime <= 1s", "success_rate >= 0.99", "view.p99 < 50ms @ steady"];
     Pass {
         implied: Implied::ALL.to_vec(),
         history: HistoryCheck::ALL.to_vec(),

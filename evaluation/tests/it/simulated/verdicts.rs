@@ -98,7 +98,7 @@ fn a_check_that_is_asked_for_by_name_must_examine_something() {
 fn a_limit_that_cannot_be_meant_is_refused_before_the_run() {
     let folder = Folder::new();
     let (code, printed) = folder.evaluation("run tiny.toml --limit ok>=0.99");
-    assert!(code == 2 && printed.contains("ok_ratio >= 0.99"), "{printed}");
+    assert!(code == 2 && printed.contains("success_rate >= 0.99"), "{printed}");
     assert!(!folder.path("reports").exists());
 }
 

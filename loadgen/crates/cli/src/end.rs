@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn a_broken_limit_counts_more_than_an_incomplete_run() {
         let limit = |holds, undecided| LimitReport {
-            text: "ok_ratio >= 0.9".to_owned(),
+            text: "success_rate >= 0.9".to_owned(),
             implied: None,
             holds,
             undecided,

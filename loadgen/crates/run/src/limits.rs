@@ -128,7 +128,7 @@ do = "kill"
 target = "leader"
 heal = "500ms"
 [pass]
-limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ steady", "fault[*].elect < 1s"]
+limits = ["p50 < 50ms", "success_rate >= 0.9", "elections == 0", "max < 50ms @ steady", "fault[*].elect < 1s"]
 "#;
 
     /// A run in which the measured operations took 20 ms, 100 ms, and for ever, and a second leader was elected.
@@ -174,7 +174,7 @@ limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ stead
         let shown: Vec<_> = judged.limits.iter().map(|limit| (limit.holds, limit.shown.as_str())).collect();
         assert_eq!(shown, [(true, "20 ms"), (false, "0.66666 (2 of 3)"), (false, "1")]);
         let broken: Vec<_> = judged.broken().map(|limit| limit.text.as_str()).collect();
-        assert_eq!(broken, ["ok_ratio >= 0.9", "elections == 0"]);
+        assert_eq!(broken, ["success_rate >= 0.9", "elections == 0"]);
         assert_eq!(judged.not_judged, ["max < 50ms @ steady", "fault[*].elect < 1s"]);
 
         // Its own timeouts explain errors, but no election.

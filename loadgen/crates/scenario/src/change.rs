@@ -192,7 +192,7 @@ mod tests {
             ("load.stages[0].rate", set(20)),
             ("load.clients", set(8)),
             ("cluster.nodes", set(5)),
-            ("pass.limits", Edit::Add("ok_ratio >= 0.5".into())),
+            ("pass.limits", Edit::Add("success_rate >= 0.5".into())),
             ("pass.limits", Edit::Add("shed == 0".into())),
         ]);
         let scenario = scenario.unwrap();
@@ -211,7 +211,7 @@ mod tests {
             ),
             (
                 &[
-                    ("pass.limits", Edit::Add("ok_ratio >= 0.5".into())),
+                    ("pass.limits", Edit::Add("success_rate >= 0.5".into())),
                     ("pass.limits", Edit::Add("fast".into())),
                 ],
                 "--about pass.limits: pass.limits[1]: has no comparison; expected a metric, a comparison and a value, \

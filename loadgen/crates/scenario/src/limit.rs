@@ -43,8 +43,8 @@ pub enum Metric {
     Elections,
     /// `distinguishable`: the number of faults whose effect can be distinguished from no fault.
     Distinguishable,
-    /// `ok_ratio`: the share of offered operations that were answered.
-    OkRatio,
+    /// `success_rate`: the share of offered operations that were answered.
+    SuccessRate,
     /// `ok`, `failed`, `unknown`, `shed`: the number of operations with this outcome.
     Count(OutcomeKind),
     /// `view.p99`, or `p99` for all operations together.
@@ -73,9 +73,11 @@ impl Metric {
     pub fn is_about_faults(self) -> bool {
         match self {
             Self::Fault { .. } | Self::Faults { .. } | Self::Distinguishable => true,
-            Self::Elections | Self::OkRatio | Self::Count(_) | Self::Latency { .. } | Self::Resource(_) => {
-                false
-            }
+            Self::Elections
+            | Self::SuccessRate
+            | Self::Count(_)
+            | Self::Latency { .. }
+            | Self::Resource(_) => false,
         }
     }
 
@@ -84,9 +86,11 @@ impl Metric {
         match self {
             Self::Latency { .. } => true,
             Self::Fault { figure, .. } | Self::Faults { figure, .. } => figure != FailoverFigure::LostWork,
-            Self::OkRatio | Self::Count(_) | Self::Elections | Self::Distinguishable | Self::Resource(_) => {
-                false
-            }
+            Self::SuccessRate
+            | Self::Count(_)
+            | Self::Elections
+            | Self::Distinguishable
+            | Self::Resource(_) => false,
         }
     }
 }

@@ -59,7 +59,7 @@ fn metrics(names: OperationNames) -> String {
     let own: Vec<_> = names.own().map(|(_, name)| name).collect();
     if !own.is_empty() {
         return format!(
-            "({quantiles}), ok_ratio or {outcomes}, alone or after the name of a request, as in {}.p99; the requests \
+            "({quantiles}), success_rate or {outcomes}, alone or after the name of a request, as in {}.p99; the requests \
              are {}",
             own[0],
             own.join(", ")
@@ -67,7 +67,7 @@ fn metrics(names: OperationNames) -> String {
     }
     let operations = OperationKind::ALL.map(OperationKind::name).join("|");
     format!(
-        "fault[*].({figures}), fault[*].({figures}).({quantiles}), elections, distinguishable, ok_ratio, \
+        "fault[*].({figures}), fault[*].({figures}).({quantiles}), elections, distinguishable, success_rate, \
          {outcomes}, {resources}, ({quantiles}) or ({operations}).({quantiles})"
     )
 }
@@ -132,18 +132,21 @@ impl Limit {
         };
         match self.metric {
             Metric::Resource(_) => Ok(()),
-            Metric::OkRatio if value > 1.0 => {
+            Metric::SuccessRate if value > 1.0 => {
                 let ratio = if value <= 100.0 { round(value / 100.0) } else { 0.99 };
-                refuse(format!("a ratio is at most 1, and not {typed}"), format!("ok_ratio {sign} {ratio}"))
+                refuse(
+                    format!("a ratio is at most 1, and not {typed}"),
+                    format!("success_rate {sign} {ratio}"),
+                )
             }
-            Metric::OkRatio if value == 1.0 && self.comparison == Comparison::Greater => {
-                refuse("a ratio is never above 1".to_owned(), "ok_ratio == 1".to_owned())
+            Metric::SuccessRate if value == 1.0 && self.comparison == Comparison::Greater => {
+                refuse("a ratio is never above 1".to_owned(), "success_rate == 1".to_owned())
             }
             Metric::Count(outcome) if value > 0.0 && value <= 1.0 && typed.contains('.') => {
                 let meant = match (outcome, is_below) {
-                    (OutcomeKind::Ok, _) => format!("ok_ratio {sign} {value}"),
-                    (_, true) => format!("ok_ratio {} {}", sign.replace('<', ">"), round(1.0 - value)),
-                    (_, false) => format!("ok_ratio {} {}", sign.replace('>', "<"), round(1.0 - value)),
+                    (OutcomeKind::Ok, _) => format!("success_rate {sign} {value}"),
+                    (_, true) => format!("success_rate {} {}", sign.replace('<', ">"), round(1.0 - value)),
+                    (_, false) => format!("success_rate {} {}", sign.replace('>', "<"), round(1.0 - value)),
                 };
                 refuse(format!("{name} is a count, and {typed} is a share"), meant)
             }
@@ -170,7 +173,7 @@ impl Limit {
                 let number = typed.trim_end_matches(['m', 'M']).trim();
                 refuse(format!("{typed} is {number} {unit}"), format!("{name} {sign} {number}ms"))
             }
-            metric if !metric.is_time() && metric != Metric::OkRatio && value.fract() != 0.0 => {
+            metric if !metric.is_time() && metric != Metric::SuccessRate && value.fract() != 0.0 => {
                 let rounds_up = matches!(self.comparison, Comparison::Less | Comparison::AtLeast);
                 let whole = if rounds_up { value.ceil() } else { value.floor() };
                 refuse(
@@ -205,8 +208,8 @@ fn metric_name(typed: &str) -> String {
         ("p100", "max"),
         ("median", "p50"),
         ("med", "p50"),
-        ("ok-ratio", "ok_ratio"),
-        ("success_rate", "ok_ratio"),
+        ("ok-ratio", "success_rate"),
+        ("ok_ratio", "success_rate"),
     ];
     let alias = aliases.iter().find_map(|(alias, known)| {
         let before = name.strip_suffix(alias).filter(|before| before.is_empty() || before.ends_with('.'))?;
@@ -261,8 +264,8 @@ fn metric(
         None => (None, name),
         Some((operation, rest)) => (Some(names.find(operation).ok_or_else(unknown)?), rest),
     };
-    if name == "ok_ratio" {
-        return Ok((Metric::OkRatio, operation));
+    if name == "success_rate" {
+        return Ok((Metric::SuccessRate, operation));
     }
     if let Some(outcome) = OutcomeKind::ALL.into_iter().find(|kind| kind.name() == name) {
         return Ok((Metric::Count(outcome), operation));
@@ -299,15 +302,15 @@ fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
     }
     if let Some(share) = quantity::share(text).filter(|_| text.ends_with('%')) {
         return match metric {
-            Metric::OkRatio if (0.0..=1.0).contains(&share) => Ok(share),
-            Metric::OkRatio => Err(error(format!("\"{text}\" is not a share"), "from 0% to 100%")),
+            Metric::SuccessRate if (0.0..=1.0).contains(&share) => Ok(share),
+            Metric::SuccessRate => Err(error(format!("\"{text}\" is not a share"), "from 0% to 100%")),
             _ => Err(error(
                 format!("\"{text}\" is a share, and the metric is a count"),
-                "a whole number, or a limit such as \"ok_ratio >= 99%\"",
+                "a whole number, or a limit such as \"success_rate >= 99%\"",
             )),
         };
     }
-    let example = if metric == Metric::OkRatio { "0.99" } else { "0" };
+    let example = if metric == Metric::SuccessRate { "0.99" } else { "0" };
     match quantity::number(text) {
         Some(number) if number.is_finite() && number >= 0.0 => Ok(number),
         _ => Err(error(
@@ -323,7 +326,7 @@ fn window_of(metric: Metric, name: &str) -> Result<Window, LimitError> {
         Metric::Resource(_) => Some("a resource"),
         Metric::Elections => Some("the number of elections"),
         Metric::Distinguishable => Some("the number of faults with downtime above noise"),
-        Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => None,
+        Metric::SuccessRate | Metric::Count(_) | Metric::Latency { .. } => None,
     };
     match (name, of_the_whole_run) {
         ("steady", None) => Ok(Window::Steady),
@@ -355,11 +358,11 @@ mod tests {
     #[test]
     fn a_limit_that_cannot_be_meant_is_refused_with_what_probably_was() {
         for (text, meant) in [
-            ("ok >= 0.99", "\"ok_ratio >= 0.99\""),
-            ("ok >= 1.0", "\"ok_ratio >= 1\""),
-            ("failed < 0.01", "\"ok_ratio > 0.99\""),
-            ("ok_ratio >= 99.9", "\"ok_ratio >= 0.999\""),
-            ("ok_ratio > 1", "\"ok_ratio == 1\""),
+            ("ok >= 0.99", "\"success_rate >= 0.99\""),
+            ("ok >= 1.0", "\"success_rate >= 1\""),
+            ("failed < 0.01", "\"success_rate > 0.99\""),
+            ("success_rate >= 99.9", "\"success_rate >= 0.999\""),
+            ("success_rate > 1", "\"success_rate == 1\""),
             ("fault[*].lost_work <= 0.5", "\"fault[*].lost_work <= 0\""),
             ("elections < 0", "\"elections <= 0\""),
             ("seal.p99 < 50ms", "a limit on view or grant, or a weight for seal in load.mix"),
@@ -371,12 +374,16 @@ mod tests {
             let refused = checked(text).unwrap_err();
             assert!(refused.ends_with(meant), "{text}: {refused}");
         }
-        for text in
-            ["ok >= 100", "ok_ratio == 1", "fault[*].recover <= 1m", "fault[*].recover == 0ms", "max < 3s"]
-        {
+        for text in [
+            "ok >= 100",
+            "success_rate == 1",
+            "fault[*].recover <= 1m",
+            "fault[*].recover == 0ms",
+            "max < 3s",
+        ] {
             assert!(checked(text).is_ok(), "{text}");
         }
-        assert_eq!(checked("ok_ratio >= 99.9%").unwrap().value, 0.999);
+        assert_eq!(checked("success_rate >= 99.9%").unwrap().value, 0.999);
     }
 
     #[test]

@@ -17,7 +17,7 @@ pub(super) fn unasked<'a>(
     let is_unasked = |limit: &&Limit| {
         let has_no_samples = reports.iter().any(|report| report.text == limit.text && report.samples == 0);
         has_no_samples
-            && matches!(limit.metric, Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. })
+            && matches!(limit.metric, Metric::SuccessRate | Metric::Count(_) | Metric::Latency { .. })
             && {
                 let windows = Windows::of(run, failovers);
                 let flows = run.flows.rows().iter().filter(|flow| windows.contains(flow, limit.window));

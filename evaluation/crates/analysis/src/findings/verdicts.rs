@@ -141,7 +141,7 @@ fn nearly_dead() -> RunDirectory {
 fn a_run_in_which_nearly_nothing_was_answered_is_no_pass() {
     let judgement = assess(&nearly_dead()).judgement;
     assert_eq!(judgement.verdict, Verdict::Fail, "{judgement:#?}");
-    assert!(judgement.reasons.iter().any(|r| r.contains("ok_ratio >= 0.5")), "{judgement:#?}");
+    assert!(judgement.reasons.iter().any(|r| r.contains("success_rate >= 0.5")), "{judgement:#?}");
     // Unless the scenario says so in so many words.
     let mut asked = nearly_dead();
     asked.scenario.pass.implied.retain(|one| *one != Implied::HalfAnswered && *one != Implied::Recovered);

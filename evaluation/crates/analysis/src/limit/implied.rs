@@ -43,7 +43,7 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
             }
             Implied::HalfAnswered => {
                 add(
-                    "ok_ratio >= 0.5",
+                    "success_rate >= 0.5",
                     Condition::beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)),
                 );
             }

@@ -94,7 +94,7 @@ fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
             Metric::Faults { figure, quantile } => quantile_of_faults(delays(), failovers, figure, quantile),
             Metric::Elections => unstalled_elections(&run.events, stalls),
             Metric::Distinguishable => distinguishable(failovers, stalls),
-            Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } | Metric::Resource(_) => {
+            Metric::SuccessRate | Metric::Count(_) | Metric::Latency { .. } | Metric::Resource(_) => {
                 let operations = || windows.select(run, limit.window);
                 let count = || Population::of_scenario(operations(), &run.scenario, stalls, run.precision());
                 let population = &populations[usize::from(limit.window == Window::Steady)][place];

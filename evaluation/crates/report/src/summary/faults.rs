@@ -27,8 +27,6 @@ pub struct Fault {
     pub injected_at_s: f64,
     /// When it was healed.
     pub healed_at_s: Option<f64>,
-    /// The time to elect a new leader, at most.
-    pub elect_ms: Option<f64>,
     /// The downtime: the outage that begins with the fault.
     pub downtime: Outage,
     /// The longest later outage, until it had settled.
@@ -44,7 +42,7 @@ pub struct Fault {
     /// The mean time between answers before the fault.
     pub mean_gap_ms: Option<f64>,
     /// The lower bound of the time until service was as good as before.
-    pub recover_ms: Option<f64>,
+    pub recover_at_least_ms: Option<f64>,
     /// Its upper bound.
     pub recover_at_most_ms: Option<f64>,
     /// Whether there was no time to observe it.
@@ -103,7 +101,7 @@ pub struct Kind {
     /// The requests that each of them lost.
     pub lost_work: OverFaults,
     /// The upper bound of the time to elect a new leader, of those that affected the leader.
-    pub elect_ms: OverFaults,
+    pub elect_at_most_ms: OverFaults,
     /// For how many of them an outage is above noise.
     pub distinguishable: usize,
     /// For how many there was nothing to compare with.
@@ -119,7 +117,7 @@ pub struct Kind {
     /// The longest gap between two answers, with or without requests in it.
     pub longest_gap_ms: OverFaults,
     /// The lower bound of the time until service was as good as before.
-    pub recover_ms: OverFaults,
+    pub recover_at_least_ms: OverFaults,
     /// For how many of them that is undecided.
     pub recover_undecided: usize,
 }
@@ -162,7 +160,6 @@ impl Fault {
             affected_leader: fault.elect != Elect::NotLeader,
             injected_at_s: rounded(fault.injected_s),
             healed_at_s: fault.healed_s.map(rounded),
-            elect_ms: most.map(rounded),
             downtime: Outage::of(&fault.unavailable, names),
             later_outage: fault.healing.as_ref().map(|outage| Outage::of(outage, names)),
             distinguishable: fault.is_distinguishable(),
@@ -174,7 +171,7 @@ impl Fault {
             longest_gap_ms: rounded(Gap::ms(&fault.longest_gap)),
             longest_gap_open_ended: fault.longest_gap.open_ended,
             mean_gap_ms: fault.mean_gap_ms.map(rounded),
-            recover_ms: fault.recover.ms().map(rounded),
+            recover_at_least_ms: fault.recover.ms().map(rounded),
             recover_undecided: matches!(fault.recover, Recover::Undecided { .. }),
             lost_work: fault.lost_work,
             caught_up_ms: fault.caught_up_ms.map(rounded),
@@ -214,7 +211,7 @@ impl Kind {
             role: role.map(str::to_owned),
             lost_work: OverFaults::of(&kind.lost_work),
             n: kind.faults,
-            elect_ms: OverFaults::of(&kind.elect),
+            elect_at_most_ms: OverFaults::of(&kind.elect),
             distinguishable: kind.distinguishable,
             not_compared: kind.unknown,
             downtime_at_least_ms: OverFaults::of(&kind.unavailable),
@@ -222,7 +219,7 @@ impl Kind {
             noise_ms: OverFaults::of(&kind.noise),
             later_outage_at_least_ms: OverFaults::of(&kind.healing),
             longest_gap_ms: OverFaults::of(&kind.longest_gap),
-            recover_ms: OverFaults::of(&kind.recover),
+            recover_at_least_ms: OverFaults::of(&kind.recover),
             recover_undecided: kind.recover_undecided,
         }
     }

@@ -28,7 +28,7 @@ const HIGHEST_RATE: f64 = 1e6;
 /// The rate at which a running system is asked whether it has recovered, per second.
 const PROBE_RATE: f64 = 10.0;
 /// Only successful requests have a latency, so a limit on latency alone would pass a system that refuses most.
-const DEFAULT_LIMIT: &str = "ok_ratio >= 0.99";
+const DEFAULT_LIMIT: &str = "success_rate >= 0.99";
 
 /// What all steps have in common.
 #[derive(Debug)]
@@ -194,7 +194,7 @@ fn choose_limits(scenario: &mut Scenario) -> anyhow::Result<Vec<String>> {
         notes.push(format!("the limit {:?} is ignored: {why}", limit.text));
         false
     });
-    let limits_errors = |limit: &Limit| limit.metric == Metric::OkRatio && limit.operation.is_none();
+    let limits_errors = |limit: &Limit| limit.metric == Metric::SuccessRate && limit.operation.is_none();
     match pass.limits.iter().find(|limit| limits_errors(limit)) {
         None => pass.limits.push(Limit::parse(DEFAULT_LIMIT, 0, Default::default())?),
         // The user expects that half of the requests fail, as with one of two nodes down.
@@ -234,9 +234,9 @@ mod tests {
 
     #[test]
     fn the_scenario_gives_the_first_rate_and_may_allow_more_errors() {
-        let plan = plan("[pass]\nlimits = ['ok_ratio >= 0.9']", StageOptions::default()).unwrap();
+        let plan = plan("[pass]\nlimits = ['success_rate >= 0.9']", StageOptions::default()).unwrap();
         assert_eq!(plan.range, Range { lowest: 5.0, first: 300.0, highest: 1e6 });
-        assert_eq!(limits(&plan), ["ok_ratio >= 0.9"]);
+        assert_eq!(limits(&plan), ["success_rate >= 0.9"]);
         assert_eq!([5.0, 300.0].map(|rate| plan.length(rate).as_secs()), [10, 5]);
     }
 
@@ -246,7 +246,7 @@ mod tests {
             let plan = plan(&format!("[pass]\nlimits = ['{limit}']"), StageOptions::default()).unwrap();
             plan.step(100.0, 0).pass.implied.contains(&Implied::HalfAnswered)
         };
-        assert!(needs_half("ok_ratio >= 0.9") && !needs_half("ok_ratio >= 0.3"));
+        assert!(needs_half("success_rate >= 0.9") && !needs_half("success_rate >= 0.3"));
     }
 
     #[test]

@@ -83,7 +83,7 @@ fn outcome(
         return (Outcome::Invalid, Some(format!("limit {limit:?} has {shown}; raise --duration")));
     }
     let misses_errors = run.scenario.pass.limits.iter().any(|limit| {
-        matches!(limit.metric, Metric::OkRatio | Metric::Count(_))
+        matches!(limit.metric, Metric::SuccessRate | Metric::Count(_))
             && open.iter().any(|(text, finding)| **text == limit.text && finding.is_failure())
     });
     let missed = assessment.failures().next().map(|finding| finding.text.clone()).or(backlog);

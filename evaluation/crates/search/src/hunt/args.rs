@@ -175,8 +175,11 @@ fn judges_answers(scenario: &Scenario) -> bool {
         return true;
     };
     // A client program may report wrong answers as errors, and leave them to such a limit.
-    let counts_errors =
-        scenario.pass.limits.iter().any(|limit| matches!(limit.metric, Metric::Count(_) | Metric::OkRatio));
+    let counts_errors = scenario
+        .pass
+        .limits
+        .iter()
+        .any(|limit| matches!(limit.metric, Metric::Count(_) | Metric::SuccessRate));
     !system.judged_operations().is_empty()
         && (matches!(system.client.driving, Driving::Http(_)) || !counts_errors)
 }

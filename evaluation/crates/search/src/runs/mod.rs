@@ -213,7 +213,7 @@ impl Run {
             elections: 0,
             violations: Vec::new(),
             blind: BTreeSet::new(),
-            limits: BTreeMap::from([("ok_ratio >= 0.99".to_owned(), false)]),
+            limits: BTreeMap::from([("success_rate >= 0.99".to_owned(), false)]),
             interrupted: None,
             caveat: None,
             remarks: Vec::new(),

@@ -53,7 +53,7 @@ pub(super) struct Broken<'a> {
 
 /// Delays cause neither too many successes nor too few failures, although leaving out operations may satisfy such a limit.
 pub(super) fn delays_can_break(limit: &Limit, value: Option<f64>) -> bool {
-    let more_is_better = matches!(limit.metric, Metric::Count(OutcomeKind::Ok) | Metric::OkRatio);
+    let more_is_better = matches!(limit.metric, Metric::Count(OutcomeKind::Ok) | Metric::SuccessRate);
     match limit.comparison {
         Comparison::Less | Comparison::AtMost => !more_is_better,
         Comparison::AtLeast | Comparison::Greater => more_is_better,
@@ -91,7 +91,7 @@ pub(super) fn delayed_requests(
 pub(super) fn too_few_users(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
     let Circumstances { flows, scenario: Scenario { load, .. }, .. } = run;
     let counts_successes =
-        matches!(limit.map(|limit| limit.metric), Some(Metric::OkRatio | Metric::Count(OutcomeKind::Ok)))
+        matches!(limit.map(|limit| limit.metric), Some(Metric::SuccessRate | Metric::Count(OutcomeKind::Ok)))
             || matches!(report.implied, Some(Implied::HalfAnswered | Implied::Recovered));
     let per_request_s = flows.iter().filter_map(|flow| {
         Some(flow.latency_ns()? as f64 / 1e9 / load.flows.get(&flow.kind)?.steps.len() as f64)
@@ -111,7 +111,7 @@ pub(super) fn unread_responses(Broken { run, limit, report, .. }: &Broken) -> Op
     let holds_if_read = limit.zip(report.value).is_none_or(|(limit, value)| {
         let (samples, unread) = (report.samples as f64, unread as f64);
         let best = match limit.metric {
-            Metric::OkRatio => (((value * samples).round() + unread) / samples).min(1.0),
+            Metric::SuccessRate => (((value * samples).round() + unread) / samples).min(1.0),
             Metric::Count(OutcomeKind::Ok) => value + unread,
             Metric::Count(OutcomeKind::Unknown) => (value - unread).max(0.0),
             Metric::Count(OutcomeKind::Failed) | Metric::Elections | Metric::Resource(_) => return false,

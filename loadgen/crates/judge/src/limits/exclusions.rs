@@ -45,7 +45,7 @@ impl Exclusions {
         let was_decided = !judged.undecided;
         if limit.excludes_stalls && !stalls.is_empty() {
             let had_samples = judged.samples > 0;
-            let has_losses = !judged.holds && matches!(limit.metric, Metric::OkRatio | Metric::Count(_));
+            let has_losses = !judged.holds && matches!(limit.metric, Metric::SuccessRate | Metric::Count(_));
             let most = if has_losses { MAX_SHARE_FOR_LOSSES } else { MAX_STALLED_SHARE };
             judged = report(1);
             judged.shown += &format!(", without {} of machine stalls", time(stalls.excluded_s() * 1e3));

@@ -176,7 +176,7 @@ impl Population {
         let Counts { ended, errors } = asked.counts;
         let offered: u64 = ended.iter().sum();
         match limit.metric {
-            Metric::OkRatio => {
+            Metric::SuccessRate => {
                 let ok = ended[OutcomeKind::Ok as usize];
                 let value = ok as f64 / offered as f64;
                 // Round down, so that the ratio never seems to reach a limit that it misses.

@@ -64,7 +64,7 @@ impl Outlook {
                 let so_far = ended(outcome);
                 Range { least: so_far, most: due.map_or(f64::INFINITY, |due| due - all() + so_far) }
             }
-            Metric::OkRatio => {
+            Metric::SuccessRate => {
                 let ok = ended(OutcomeKind::Ok);
                 match due {
                     Some(due) => Range { least: ok / due, most: (due - all() + ok) / due },

@@ -218,7 +218,7 @@ fn a_limit_is_given_up_when_nothing_can_save_it() {
         ("view.p50 < 50ms", slow(400), slow(700)),
         ("unknown == 0", slow(9), views(&[], 1)),
         ("unknown <= 3", views(&[], 3), views(&[], 4)),
-        ("ok_ratio >= 0.99", views(&[], 18), views(&[], 19)),
+        ("success_rate >= 0.99", views(&[], 18), views(&[], 19)),
         ("ok > 1790", views(&[], 9), views(&[], 10)),
         // Only known at the end.
         ("fault[*].downtime < 1ms", slow(0), Interval::default()),

@@ -86,7 +86,7 @@ fn distinct<T: PartialEq>(items: &[Item], format: &Format<T>, expected: &str) ->
 }
 
 fn limits(item: &Item, faults: Option<usize>, cluster: &Cluster) -> Result<Vec<Limit>, Invalid> {
-    let texts = item.array("a list of limits such as [\"ok_ratio >= 0.99\"]")?;
+    let texts = item.array("a list of limits such as [\"success_rate >= 0.99\"]")?;
     if texts.len() > MAX_LIMITS {
         let wrong = format!("has {} limits", texts.len());
         return Err(item.invalid(wrong, format!("at most {MAX_LIMITS}")));
@@ -95,7 +95,7 @@ fn limits(item: &Item, faults: Option<usize>, cluster: &Cluster) -> Result<Vec<L
 }
 
 fn limit(item: &Item, faults: Option<usize>, cluster: &Cluster) -> Result<Limit, Invalid> {
-    const EXPECTED: &str = "a limit such as \"ok_ratio >= 0.99\"";
+    const EXPECTED: &str = "a limit such as \"success_rate >= 0.99\"";
     let limit = Limit::parse(item.string(EXPECTED)?, faults.unwrap_or(usize::MAX), cluster.operation_names());
     let limit = limit.map_err(|e| item.invalid(e.wrong, e.expected))?;
     if let (Metric::Fault { index: Some(index), .. }, None) = (limit.metric, faults) {

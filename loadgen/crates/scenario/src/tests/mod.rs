@@ -142,7 +142,7 @@ fn the_kill_of_a_leader_is_read_as_written() {
         meaning,
         [
             (unavailable, Comparison::AtMost, 1000.0, Window::Measured),
-            (Metric::OkRatio, Comparison::AtLeast, 0.99, Window::Measured),
+            (Metric::SuccessRate, Comparison::AtLeast, 0.99, Window::Measured),
             (Metric::Count(OutcomeKind::Shed), Comparison::Equal, 0.0, Window::Measured),
         ]
     );

@@ -63,8 +63,8 @@ fn limits_are_read_as_other_tools_write_them() {
         ("View.P(99)\u{a0}\u{2264} 1,5 s @ Steady, Unstalled", "view.p99 <= 1500ms @ steady, unstalled"),
         ("fault[*].elect.p(99.9)<1s", "fault[*].elect.p999 < 1s"),
         ("median < 1s", "p50 < 1s"),
-        ("success_rate >= 99%", "ok_ratio >= 0.99"),
-        ("ok-ratio \u{2265} 99,9 %", "ok_ratio >= 0.999"),
+        ("ok_ratio >= 99%", "success_rate >= 0.99"),
+        ("ok-ratio \u{2265} 99,9 %", "success_rate >= 0.999"),
         ("ok > 1.5k", "ok > 1500"),
     ] {
         assert_eq!(meaning(typed), meaning(clean), "{typed}");

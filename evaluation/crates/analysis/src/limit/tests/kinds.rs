@@ -69,9 +69,9 @@ fn work_that_is_lost_soon_after_the_healing_belongs_to_the_fault() {
 fn half_of_each_kind_must_be_answered_whatever_the_scenario_demands_of_all() {
     let mut run = plan(&[]).run();
     lose_grants(&mut run, 1.0..15.0);
-    limit(&mut run, &["ok_ratio >= 0.9"]);
-    assert_eq!(report(&run, "ok_ratio >= 0.9").0, "pass");
-    let (verdict, shown) = report(&run, "ok_ratio >= 0.5");
+    limit(&mut run, &["success_rate >= 0.9"]);
+    assert_eq!(report(&run, "success_rate >= 0.9").0, "pass");
+    let (verdict, shown) = report(&run, "success_rate >= 0.5");
     assert!(verdict == "fail" && shown.contains("for grant"), "{shown}");
     lose_grants(&mut run, 0.0..20.0);
     assert_eq!(report(&run, "every stage"), ("fail", "no grant in stage 1".to_owned()));

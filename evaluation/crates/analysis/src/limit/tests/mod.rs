@@ -56,7 +56,7 @@ fn windows_leave_out_warm_up_and_for_steady_what_a_fault_disturbed() {
     // Everybody waits in the outage; nobody is given up.
     plan.give_up_one_in = u64::MAX;
     let p999 = |window| limit(Metric::Latency { quantile: 0.999 }, Comparison::Less, 50.0, window);
-    let ok = limit(Metric::OkRatio, Comparison::Equal, 1.0, Window::Measured);
+    let ok = limit(Metric::SuccessRate, Comparison::Equal, 1.0, Window::Measured);
     let reports = judge(plan.run(), vec![p999(Window::Measured), p999(Window::Steady), ok]);
     assert_eq!(reports.iter().map(|r| r.holds).collect::<Vec<_>>(), [false, true, true], "{reports:#?}");
     assert!(reports[1].samples < reports[0].samples);
@@ -71,7 +71,7 @@ fn counts_and_ratios() {
         vec![
             limit(Metric::Count(OutcomeKind::Shed), Comparison::Equal, 0.0, Window::Measured),
             limit(Metric::Count(OutcomeKind::Unknown), Comparison::Equal, 0.0, Window::Measured),
-            limit(Metric::OkRatio, Comparison::AtLeast, 1.0, Window::Measured),
+            limit(Metric::SuccessRate, Comparison::AtLeast, 1.0, Window::Measured),
         ],
     );
     assert_eq!(reports.iter().map(|r| r.holds).collect::<Vec<_>>(), [true, false, false]);
@@ -111,7 +111,7 @@ fn a_limit_without_samples_fails() {
                 operation: Some(OperationKind::Seal.into()),
                 ..limit(latency, Comparison::Less, 1e9, Window::Measured)
             },
-            limit(Metric::OkRatio, Comparison::AtLeast, 0.0, Window::Steady),
+            limit(Metric::SuccessRate, Comparison::AtLeast, 0.0, Window::Steady),
             limit(figure(None, FailoverFigure::LostWork), Comparison::AtMost, 1e9, Window::Measured),
         ],
     );
@@ -146,7 +146,8 @@ fn operations_in_flight_when_the_recording_ended_break_no_limit() {
             *operation = operation.at(operation.sent_ns(), done_ns(operation));
             operation.outcome = OutcomeKind::Unknown;
         }
-        run.scenario.pass.limits = vec![limit(Metric::OkRatio, Comparison::AtLeast, 0.9, Window::Measured)];
+        run.scenario.pass.limits =
+            vec![limit(Metric::SuccessRate, Comparison::AtLeast, 0.9, Window::Measured)];
         run.scenario.pass.implied = vec![Implied::HalfAnswered];
         evaluate(&run, &failover::analyse(&run)).iter().map(outcome).collect::<Vec<_>>()
     };

@@ -45,7 +45,7 @@ fn stalls_excuse_unanswered_requests_only_in_a_quarter_of_the_run() {
             operation.outcome = OutcomeKind::Failed;
         }
         stall(&mut run, SyncMs, &[(3.0, until_s)]);
-        assert_eq!(judged(run, "ok_ratio >= 0.99")[1], expected, "until {until_s} s");
+        assert_eq!(judged(run, "success_rate >= 0.99")[1], expected, "until {until_s} s");
     }
 }
 
@@ -158,7 +158,7 @@ fn frequent_stalls_do_not_excuse_operations_that_had_time_between_them() {
         operation.outcome = OutcomeKind::Unknown;
     }
     stall(&mut run, SyncMs, &flickering(0.1));
-    assert_eq!(judged(run.clone(), "ok_ratio >= 0.99"), ["fail", "fail"]);
+    assert_eq!(judged(run.clone(), "success_rate >= 0.99"), ["fail", "fail"]);
     // Where there was hardly any, nothing is known.
     stall(&mut run, SyncMs, &flickering(0.01));
     let implied =

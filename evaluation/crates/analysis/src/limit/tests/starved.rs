@@ -12,7 +12,7 @@ use crate::{assessment::assess, verdict::Verdict};
 /// On a busy machine, from a time on, only one request in so many succeeds, after this share of its timeout.
 fn overloaded(plan: SyntheticRun, from_s: f64, one_in: usize, share: f64) -> RunDirectory {
     let mut run = plan.run();
-    limit(&mut run, &["ok_ratio >= 0.99"]);
+    limit(&mut run, &["success_rate >= 0.99"]);
     always(&mut run, CpuPressurePercent, 100.0);
     always(&mut run, OtherCpuPercent, 40.0);
     run.manifest.machine.cores = 4;
@@ -70,7 +70,7 @@ fn overload_that_other_programs_may_not_have_caused_is_not_excused() {
     not_excused("it was idle", |run| run.nodes.iter_mut().for_each(|sample| sample.cpu_percent = 2.0));
     not_excused("its containers used the CPUs", |run| run.manifest.driver = "docker".into());
     not_excused("it may be the other program", |run| run.manifest.driver = Manifest::EXISTING.into());
-    not_excused("overload cannot break this limit", |run| limit(run, &["ok_ratio < 0.01"]));
+    not_excused("overload cannot break this limit", |run| limit(run, &["success_rate < 0.01"]));
 }
 
 fn lower(run: &mut RunDirectory, metric: MachineMetric) {

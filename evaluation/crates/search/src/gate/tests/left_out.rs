@@ -77,7 +77,7 @@ fn a_limit_that_the_head_broke_is_always_named() {
         let mut pairs = pairs(12, |_, _| vec![(SEAL, 4.0)]);
         for (place, pair) in pairs.iter_mut().enumerate() {
             for (run, broken) in pair.iter_mut().zip([base, head]) {
-                run.limits.insert("ok_ratio >= 0.99".to_owned(), place < broken);
+                run.limits.insert("success_rate >= 0.99".to_owned(), place < broken);
             }
         }
         let decision = decided(&pairs);

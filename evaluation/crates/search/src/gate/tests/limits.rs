@@ -26,7 +26,8 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
     };
     let all = break_in(0, 12);
     assert_eq!(all.verdict, Verdict::Fail);
-    let message = "limit \"ok_ratio >= 0.99\" was not met in 12 of 12 runs of the head, and in 0 of the base";
+    let message =
+        "limit \"success_rate >= 0.99\" was not met in 12 of 12 runs of the head, and in 0 of the base";
     assert_eq!(all.reasons, [message]);
     assert_eq!(break_in(0, 1).verdict, Verdict::Inconclusive, "one may be chance, and holds nothing");
     assert_eq!(break_in(1, 6).verdict, Verdict::Inconclusive);
@@ -40,7 +41,7 @@ fn a_limit_that_starvation_excuses_in_a_run_is_compared_as_broken() {
     use loadgen_record::MachineMetric::{CpuPressurePercent, OtherCpuPercent};
 
     let mut run = plan(&[]).run();
-    limit(&mut run, &["ok_ratio >= 0.99"]);
+    limit(&mut run, &["success_rate >= 0.99"]);
     always(&mut run, CpuPressurePercent, 100.0);
     always(&mut run, OtherCpuPercent, 40.0);
     let latency_ns = run.scenario.load.timeout.as_nanos() as i64 / 2;
@@ -53,7 +54,7 @@ fn a_limit_that_starvation_excuses_in_a_run_is_compared_as_broken() {
     let assessment = assess(&run);
     let limit = &assessment.limits[0];
     assert!(limit.undecided, "{}", limit.shown);
-    assert!(Run::of("somewhere".as_ref(), &run, &assessment).limits["ok_ratio >= 0.99"]);
+    assert!(Run::of("somewhere".as_ref(), &run, &assessment).limits["success_rate >= 0.99"]);
 
     // Other excuses count as they do for nodes that are idle, and so not starved.
     let operation = &mut run.history.operations[1_001];

@@ -239,7 +239,7 @@ fn a_run_comes_to_numbers() {
     assert_eq!((numbers.times(Time::Downtime, "kill").unwrap().count(), numbers.elections), (20, 20));
     assert!((numbers.values[&Metric::Goodput] - 500.0).abs() < 20.0, "{:?}", numbers.values);
     assert_eq!(numbers.values[&Metric::Answered], 100.0);
-    assert!(numbers.limits.contains_key("ok_ratio >= 0.99"), "{:?}", numbers.limits);
+    assert!(numbers.limits.contains_key("success_rate >= 0.99"), "{:?}", numbers.limits);
     assert!(numbers.values.contains_key(&Metric::Median(OperationKind::View.into(), "view")));
     assert!(!numbers.values.contains_key(&Metric::Syncs), "nodes that were killed have counted anew");
     assert_eq!(numbers.facts["the driver"], "process");
