@@ -10,6 +10,7 @@ mod container_disks;
 mod containers;
 mod crash_points;
 mod databases;
+mod dead_port;
 mod disk_faults;
 mod evidence;
 mod examples;
