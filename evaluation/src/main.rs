@@ -237,8 +237,8 @@ enum Command {
     /// A version is a git commit, a folder, or a value of a variable. Your own system is built with the scenario's
     /// node.prepare or with Compose.
     ///
-    /// Runs a round of --at-most pairs, each with one run of the base and one of the head. If the result is
-    /// inconclusive, runs a second round. docs/testing/regression.md states the rule.
+    /// Makes pairs of runs, of the base and of the head, until the result is clear. Both get the same load at the same
+    /// time, unless they would share something or compete. docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
     /// Run deterministic simulations with many seeds, until one breaks an invariant.
@@ -250,12 +250,12 @@ enum Command {
     /// Run one seed of `simulate`, and print the result.
     #[command(hide = true)]
     Seed(SeedArgs),
-    /// Collect the metrics of a folder of runs in CSV files, to track them over time.
+    /// Collect the metrics of runs and comparisons in CSV files, and plot them over commits.
     ///
-    /// Writes one file per scenario, driver and machine into that folder, and appends only new runs. Tools such as
-    /// Apache Otava detect change points in these files.
+    /// Writes one file per scenario, driver and machine into that folder, and appends only new results. The plots are in
+    /// its folder `figures`. Tools such as Apache Otava detect change points in the CSV files.
     History {
-        /// The folder of run directories.
+        /// The folder with run directories, or with results of `regress`.
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
@@ -434,6 +434,7 @@ fn append_history(folder: &Path) -> anyhow::Result<ExitCode> {
     for table in history::append(folder)? {
         console::print(&format!("{}\n", escape::line(&table.display().to_string())))?;
     }
+    console::remark(format_args!("plots: {}", folder.join("figures").display()));
     Ok(ExitCode::SUCCESS)
 }
 

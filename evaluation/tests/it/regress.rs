@@ -91,10 +91,7 @@ fn two_pairs_are_run_and_are_too_few_to_decide() {
     ]);
     let printed = String::from_utf8(finished.stderr).unwrap();
     assert_eq!(finished.status.code(), Some(3), "{printed}");
-    assert!(
-        printed.contains("::warning file=tiny.toml,title=tiny::throughput may be worse by an unknown amount"),
-        "{printed}"
-    );
+    assert!(printed.contains("::warning file=tiny.toml,title=tiny::a decision takes 6 pairs"), "{printed}");
     let json: serde_json::Value = serde_json::from_slice(&finished.stdout).unwrap();
     let tiny = &json["scenarios"][0];
     assert_eq!((&tiny["verdict"], &tiny["pairs"]), (&"inconclusive".into(), &2.into()));
@@ -109,7 +106,7 @@ fn two_pairs_are_run_and_are_too_few_to_decide() {
     let judged = evaluation(&["compare", base.to_str().unwrap(), head.to_str().unwrap()]);
     assert_eq!(judged.status.code(), Some(3));
     let printed = String::from_utf8(judged.stdout).unwrap();
-    assert!(printed.starts_with("tiny: inconclusive, after 2 pairs"), "{printed}");
+    assert!(printed.starts_with("tiny: inconclusive and cannot pass, after 2 pairs"), "{printed}");
     assert!(printed.contains("the pair to look at: `evaluation overlay "), "{printed}");
 
     let refused =

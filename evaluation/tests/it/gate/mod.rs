@@ -1,5 +1,8 @@
 //! `regress` in a user's repository, whose service is written in Python.
 
+mod action;
+mod duet;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -209,9 +212,12 @@ fn a_base_that_runs_the_working_tree_is_refused() {
     let path = format!("env.PYTHONPATH = {:?}\n# prepare", project.path("shop"));
     fs::write(project.path("shop/perf/load.toml"), scenario.replace("prepare", &path)).unwrap();
     let refused = project.error("regress --base main --head HEAD perf/load.toml --at-most 1");
-    for expected in
-        ["the base does not run its own code", "shop/service.py", "--at-most 1 is too small", "at least 6"]
-    {
+    for expected in [
+        "the base does not run its own code",
+        "shop/service.py",
+        "cannot pass: a decision takes 6 pairs",
+        "raise it to 3",
+    ] {
         assert!(refused.contains(expected), "{refused}");
     }
 }
@@ -278,18 +284,20 @@ fn a_workflow_names_the_scenario_and_the_tarball() {
     assert!(project.error("init github-workflow").contains("name one with --scenario"));
     let checksum = "ab".repeat(32);
     let line = format!(
-        "init github-workflow --scenario perf/load.toml --tarball ci/veil.tar.gz --sha256 {checksum}"
+        "init github-workflow --scenario perf/load.toml --action anna/veil@v1 --tarball ci/veil.tar.gz --sha256 {checksum}"
     );
     assert!(project.run(&line).status.success());
     let text = fs::read_to_string(project.path("shop/.github/workflows/performance.yml")).unwrap();
-    for expected in ["SCENARIO: \"perf/load.toml\"", "TARBALL: \"ci/veil.tar.gz\"", &checksum] {
+    for expected in
+        ["scenario: \"perf/load.toml\"", "tarball: \"ci/veil.tar.gz\"", "uses: \"anna/veil@v1\"", &checksum]
+    {
         assert!(text.contains(expected), "{text}");
     }
     assert!(project.error(&line).contains("exists: nothing was written"));
 }
 
 #[test]
-#[ignore = "slow: 24 to 48 runs"]
+#[ignore = "slow: up to 50 runs"]
 fn a_request_that_takes_a_fifth_longer_regresses_and_the_other_does_not() {
     let result = Project::new().json("regress --base main --head HEAD perf/load.toml");
     assert_eq!(result["verdict"], "regressed", "{result:#}");

@@ -4,6 +4,7 @@ pub mod clock;
 pub mod disks;
 pub mod docker;
 pub mod fabric;
+pub mod footprint;
 pub mod gates;
 pub mod isolated;
 pub mod log_times;

@@ -84,7 +84,7 @@ fn children(pid: i32) -> Vec<Process> {
     lists.split_whitespace().filter_map(|child| Process::of(Pid::from_raw(child.parse().ok()?)?)).collect()
 }
 
-fn numbered_entries(folder: &str) -> impl Iterator<Item = i32> {
+pub(crate) fn numbered_entries(folder: &str) -> impl Iterator<Item = i32> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().map_while(Result::ok);
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }

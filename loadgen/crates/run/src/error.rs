@@ -36,6 +36,9 @@ pub enum RunError {
     /// The run directory cannot be written.
     #[error(transparent)]
     Record(#[from] RecordError),
+    /// The run that was to get the same load has ended.
+    #[error("the other copy did not start")]
+    OtherCopy(#[source] std::io::Error),
     /// The cluster does not start.
     #[error(transparent)]
     Cluster(#[from] DriverError),

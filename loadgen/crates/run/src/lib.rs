@@ -11,6 +11,7 @@ mod clocks;
 mod commit;
 mod deployment;
 mod dry_run;
+pub mod duet;
 mod error;
 mod failures;
 mod folder;

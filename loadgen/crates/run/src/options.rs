@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use loadgen_cluster::{Cluster, access::NodeAccess, retention::Retention};
 use loadgen_scenario::Scenario;
 
-use crate::{WatchOptions, search::Search};
+use crate::{WatchOptions, duet::Duet, search::Search};
 
 /// What to run, and where to record it.
 #[derive(Debug, Clone)]
@@ -37,6 +37,8 @@ pub struct RunOptions {
     pub watch: WatchOptions,
     /// The search of which the run is a part.
     pub search: Option<Arc<dyn Search>>,
+    /// The link to another run that gets the same load at the same time.
+    pub duet: Option<Arc<Duet>>,
 }
 
 impl RunOptions {
@@ -56,6 +58,7 @@ impl RunOptions {
             copies_sources: true,
             watch: WatchOptions::default(),
             search: None,
+            duet: None,
         }
     }
 

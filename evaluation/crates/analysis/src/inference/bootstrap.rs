@@ -1,47 +1,83 @@
-//! The ratio of a quantile in two sets of runs, by bootstrap (Efron, "Bootstrap methods", 1979).
+//! Quantiles of the measurements of several runs, by bootstrap (Efron, "Bootstrap methods", 1979).
 //!
-//! Measurements of one run have more in common than those of two. So runs are drawn first, and then measurements
-//! within them (Davison and Hinkley, "Bootstrap Methods and their Application", 1997, section 3.8).
+//! Measurements of one run have more in common than those of two, so whole runs are drawn (Davison and Hinkley, "Bootstrap
+//! Methods and their Application", 1997, section 3.8).
 
 use loadgen_record::statistics::nearest_rank;
 use rand::{Rng, RngExt};
+use statrs::distribution::{ContinuousCDF as _, Normal};
 
-use super::{CONFIDENCE, Estimate, Interval};
+use super::{
+    CONFIDENCE, Estimate, Interval, MIN_PAIRS,
+    paired::{chance, students},
+};
 
-/// The ratio of the quantile `q` (0 to 1) in `head` to that in `base`, estimated by resampling. Each set is a list of
-/// runs, and each run a list of measurements; an infinite one is larger than all others. `None` if there are no
-/// measurements.
-pub fn quantile_ratio(
-    [base, head]: [&[Vec<f64>]; 2],
-    q: f64,
-    resamples: usize,
-    random: &mut impl Rng,
-) -> Option<Estimate> {
-    let mut pool = Vec::new();
-    let mut quantile = |draw: &mut dyn FnMut(&mut Vec<f64>)| {
-        pool.clear();
-        draw(&mut pool);
-        let rank = nearest_rank(pool.len(), q)?;
-        Some(*pool.select_nth_unstable_by(rank, f64::total_cmp).1)
-    };
-    let all = |runs: &[Vec<f64>], pool: &mut Vec<f64>| runs.iter().for_each(|run| pool.extend(run));
-    let value = ratio(
-        quantile(&mut |pool: &mut Vec<f64>| all(base, pool))?,
-        quantile(&mut |pool: &mut Vec<f64>| all(head, pool))?,
-    );
-    let mut ratios = Vec::with_capacity(resamples);
-    for _ in 0..resamples {
-        let base = quantile(&mut |pool: &mut Vec<f64>| resample(base, pool, random));
-        let head = quantile(&mut |pool: &mut Vec<f64>| resample(head, pool, random));
-        // Only runs without measurements were drawn: that says nothing.
-        ratios.extend(base.zip(head).map(|(base, head)| ratio(base, head)));
+/// The number of resamples for the interval of a ratio.
+const RESAMPLES: usize = 2_000;
+
+/// The measurements of a run, each with its frequency. An infinite one is larger than all others.
+pub type Sample = Vec<(f64, usize)>;
+
+/// The measurements of all runs of one side.
+struct Pool {
+    /// Each measurement with its frequency and its run, the largest first.
+    entries: Vec<(f64, usize, usize)>,
+    /// The number of measurements in each run.
+    counts: Vec<usize>,
+}
+
+impl Pool {
+    fn of<'a>(runs: impl Iterator<Item = &'a Sample>) -> Self {
+        let (mut entries, mut counts) = (Vec::new(), Vec::new());
+        for (run, sample) in runs.enumerate() {
+            entries.extend(sample.iter().map(|&(value, count)| (value, count, run)));
+            counts.push(sample.iter().map(|(_, count)| count).sum());
+        }
+        entries.sort_unstable_by(|a, b| b.0.total_cmp(&a.0));
+        Self { entries, counts }
     }
+
+    /// A quantile of all measurements, if each run counts as often as `drawn` says.
+    fn quantile(&self, q: f64, drawn: &[usize]) -> Option<f64> {
+        let all: usize = self.counts.iter().zip(drawn).map(|(count, times)| count * times).sum();
+        let (larger, mut seen) = (all.checked_sub(1)? - nearest_rank(all, q)?, 0);
+        let found = self.entries.iter().find(|(_, count, run)| {
+            seen += count * drawn[*run];
+            seen > larger
+        });
+        found.map(|(value, ..)| *value)
+    }
+}
+
+/// The quantile `q` (0 to 1) of all first runs of `pairs` together, that of all second runs, and the ratio of the second to
+/// the first. `None` if a side has no measurements.
+pub fn quantile_ratio(pairs: &[[Sample; 2]], q: f64, random: &mut impl Rng) -> Option<([f64; 2], Estimate)> {
+    let count = pairs.len();
+    let [base, head] = [0, 1].map(|side| Pool::of(pairs.iter().map(|pair| &pair[side])));
+    let both = |q: f64, drawn: &[usize]| Some([base.quantile(q, drawn)?, head.quantile(q, drawn)?]);
+    let values = both(q, &vec![1; count])?;
+
+    // A bootstrap cannot show a small p, so the pairs are tested. A short run shows its tail only further out.
+    let own_q = if q > 0.5 { f64::midpoint(q, 1.0) } else { q };
+    let only = |pair: usize| Vec::from_iter((0..count).map(|other| usize::from(other == pair)));
+    let p = chance(&Vec::from_iter((0..count).filter_map(|pair| both(own_q, &only(pair)).map(ratio))));
+    let mut estimate = Estimate { value: ratio(values), low: f64::NEG_INFINITY, high: f64::INFINITY, p };
+    let Some(students) = students(count).filter(|_| count >= MIN_PAIRS) else {
+        return Some((values, estimate));
+    };
+
+    let mut ratios = Vec::from_iter((0..RESAMPLES).filter_map(|_| {
+        let mut drawn = vec![0; count];
+        (0..count).for_each(|_| drawn[random.random_range(0..count)] += 1);
+        both(q, &drawn).map(ratio)
+    }));
     ratios.sort_unstable_by(f64::total_cmp);
-    let tail = (1.0 - CONFIDENCE) / 2.0;
+    // Few pairs understate their spread: Hesterberg, "What teachers should know about the bootstrap", 2015.
+    let widened = students.inverse_cdf((1.0 - CONFIDENCE) / 2.0) * (count as f64 / (count - 1) as f64).sqrt();
+    let tail = Normal::standard().cdf(widened);
     let at = |part: f64| nearest_rank(ratios.len(), part).map(|rank| ratios[rank]);
-    let at_most_0 = ratios.partition_point(|ratio| *ratio <= 0.0);
-    let p = (at_most_0 + 1) as f64 / (ratios.len() + 1) as f64;
-    Some(Estimate { value, low: at(tail)?, high: at(1.0 - tail)?, p })
+    (estimate.low, estimate.high) = (at(tail)?, at(1.0 - tail)?);
+    Some((values, estimate))
 }
 
 /// The quantile `q` (0 to 1) of all measurements together, estimated by resampling. `None` if there are none. It has no interval
@@ -69,7 +105,7 @@ pub fn quantile(runs: &[Vec<f64>], q: f64, resamples: usize, random: &mut impl R
     Some(Interval { value, bounds: bound(tail).zip(bound(1.0 - tail)) })
 }
 
-fn ratio(base: f64, head: f64) -> f64 {
+fn ratio([base, head]: [f64; 2]) -> f64 {
     // Two that never end are equally bad.
     if base == head { 0.0 } else { (head / base).ln() }
 }
@@ -97,14 +133,27 @@ mod tests {
         (0..12).map(|_| run()).collect()
     }
 
+    fn estimate(base: &[Vec<f64>], head: &[Vec<f64>], q: f64) -> Option<Estimate> {
+        let sample = |run: &Vec<f64>| Sample::from_iter(run.iter().map(|value| (*value, 1)));
+        let pairs = Vec::from_iter(base.iter().zip(head).map(|(base, head)| [base, head].map(sample)));
+        quantile_ratio(&pairs, q, &mut ChaCha8Rng::seed_from_u64(1)).map(|(_, estimate)| estimate)
+    }
+
     #[test]
     fn a_median_that_is_half_as_large_again_is_found_and_none_where_there_is_none() {
-        let (mut noise, mut random) = (Noise(5), ChaCha8Rng::seed_from_u64(1));
+        let mut noise = Noise(5);
         let (base, same, slow) = (runs(&mut noise, 12.0), runs(&mut noise, 12.0), runs(&mut noise, 18.0));
-        let found = quantile_ratio([&base, &slow], 0.5, 2_000, &mut random).unwrap();
+        let found = estimate(&base, &slow, 0.5).unwrap();
         assert!((found.value - 1.5f64.ln()).abs() < 0.15 && found.p < 0.001, "{found:?}");
-        let none = quantile_ratio([&base, &same], 0.5, 2_000, &mut random).unwrap();
+        let none = estimate(&base, &same, 0.5).unwrap();
         assert!(none.low < 0.0 && none.high > 0.0 && none.p > 0.01, "{none:?}");
+    }
+
+    #[test]
+    fn a_pooled_quantile_is_that_of_all_measurements() {
+        let pairs = [[vec![(1.0, 97), (5.0, 3)], vec![(2.0, 1)]], [vec![(1.0, 100)], vec![(8.0, 2)]]];
+        let of = |q| quantile_ratio(&pairs, q, &mut ChaCha8Rng::seed_from_u64(1)).unwrap().0;
+        assert_eq!([of(0.2), of(0.98), of(0.99)], [[1.0, 2.0], [1.0, 8.0], [5.0, 8.0]]);
     }
 
     #[test]
@@ -120,11 +169,11 @@ mod tests {
 
     #[test]
     fn what_never_ends_is_worse_than_what_does_and_nothing_says_nothing() {
-        let mut random = ChaCha8Rng::seed_from_u64(1);
-        let (base, head) = (vec![vec![5.0; 10]], vec![vec![f64::INFINITY; 10]]);
-        let worse = quantile_ratio([&base, &head], 0.5, 99, &mut random).unwrap();
-        assert_eq!((worse.value, worse.low, worse.p), (f64::INFINITY, f64::INFINITY, 0.01));
-        assert_eq!(quantile_ratio([&head, &head], 0.5, 99, &mut random).unwrap().value, 0.0);
-        assert_eq!(quantile_ratio([&base, &[vec![]]], 0.5, 99, &mut random), None);
+        let (base, head) = (vec![vec![5.0; 10]; 8], vec![vec![f64::INFINITY; 10]; 8]);
+        let worse = estimate(&base, &head, 0.5).unwrap();
+        assert_eq!((worse.value, worse.low), (f64::INFINITY, f64::INFINITY));
+        assert!(worse.p < 0.01, "{worse:?}");
+        assert_eq!(estimate(&head, &head, 0.5).unwrap().value, 0.0);
+        assert_eq!(estimate(&base, &[vec![]], 0.5), None);
     }
 }

@@ -8,9 +8,9 @@ mod paired;
 mod rare;
 mod resolution;
 
-pub use bootstrap::{quantile, quantile_ratio};
+pub use bootstrap::{Sample, quantile, quantile_ratio};
 pub use interval::{Interval, geometric_mean, mean};
-pub use paired::{centre, more_in_pairs};
+pub use paired::{MIN_PAIRS, centre, more_in_pairs};
 pub use rare::more_runs;
 pub use resolution::{noise, smallest_change};
 

@@ -1,15 +1,11 @@
 //! The smallest change that can be detected despite noise.
 
-use statrs::distribution::{Binomial, ContinuousCDF as _, DiscreteCDF as _, Normal};
+use statrs::distribution::{ContinuousCDF as _, Normal};
 
-use super::{CONFIDENCE, Estimate, paired::signs};
+use super::{CONFIDENCE, Estimate, MIN_PAIRS, paired::students};
 
 /// The probability with which [`smallest_change`] is found.
 const POWER: f64 = 0.95;
-/// The change is computed this exactly, in standard deviations.
-const STEP: f64 = 0.01;
-/// The largest change that is tried, in standard deviations.
-const MAX_CHANGE: f64 = 10.0;
 
 /// The standard deviation of the logarithm of one pair, from an estimate over `pairs` pairs without a change. `None` if
 /// there were too few.
@@ -23,14 +19,9 @@ pub fn noise(without_change: &Estimate, pairs: usize) -> Option<f64> {
 /// The smallest logarithm of a ratio that [`centre`](super::centre) distinguishes from no change in 95 of 100 cases,
 /// for this noise, number of pairs, and required `p`. `None` if there are too few pairs.
 pub fn smallest_change(noise: f64, pairs: usize, p: f64) -> Option<f64> {
-    // The maximum number of pairs with the opposite sign.
-    let most = (0..pairs).take_while(|negative| signs(pairs, *negative) < p).last()?;
-    let is_found = |deviations: f64| {
-        let negative = Normal::standard().cdf(-deviations);
-        Binomial::new(negative, pairs as u64).is_ok_and(|signs| signs.cdf(most as u64) >= POWER)
-    };
-    let mut steps = (0..(MAX_CHANGE / STEP) as u32).map(|step| f64::from(step) * STEP);
-    steps.find(|deviations| is_found(*deviations)).map(|deviations| deviations * noise)
+    let students = students(pairs).filter(|_| pairs >= MIN_PAIRS)?;
+    let deviations = students.inverse_cdf(1.0 - p / 2.0) + students.inverse_cdf(POWER);
+    Some(deviations * noise / (pairs as f64).sqrt())
 }
 
 #[cfg(test)]
@@ -42,11 +33,11 @@ mod tests {
         let estimate = Estimate { value: 0.0, low: -0.0196, high: 0.0196, p: 0.5 };
         let noise = noise(&estimate, 16).unwrap();
         assert!((noise - 0.04).abs() < 1e-4, "{noise}");
-        // Three of 24 pairs may go the other way: each does so in 5.9 % of all cases.
-        let change = smallest_change(noise, 24, 0.000_5).unwrap();
-        assert!((change / noise - 1.57).abs() < 0.03, "{change}");
-        assert!(smallest_change(noise, 12, 0.000_5).unwrap() > change);
-        assert_eq!(smallest_change(noise, 10, 0.000_5), None);
+        // With 23 degrees of freedom, the tables have 3.768 for a two-sided 0.1 %, and 1.714 for a one-sided 5 %.
+        let change = smallest_change(noise, 24, 0.001).unwrap();
+        assert!((change / noise * 24_f64.sqrt() - 5.482).abs() < 0.01, "{change}");
+        assert!(smallest_change(noise, 12, 0.001).unwrap() > change);
+        assert_eq!(smallest_change(noise, 5, 0.001), None);
         let unbounded = Estimate { low: f64::NEG_INFINITY, high: f64::INFINITY, ..estimate };
         assert_eq!(super::noise(&unbounded, 3), None);
     }

@@ -4,6 +4,7 @@ mod capacity;
 mod closeup;
 mod cluster_size;
 mod columns;
+mod commits;
 mod ecdf;
 mod executions;
 mod experiment;
@@ -27,6 +28,7 @@ mod throughput;
 mod timeline;
 
 pub use capacity::{CapacityPoint, capacity};
+pub use commits::{MetricHistory, commits};
 pub use drawing::Drawing;
 pub use ecdf::LEAST as LEAST_FOR_ECDF;
 pub use experiment::answer;

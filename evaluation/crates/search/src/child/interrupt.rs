@@ -1,8 +1,14 @@
-//! Runs one child at a time, and turns Ctrl-C into an error, so that everything is cleaned up on the way out.
+//! Runs children to their end, and turns Ctrl-C into an error, so that everything is cleaned up on the way out.
 
-use std::{cell::RefCell, io, process::ExitStatus, time::Duration};
+use std::{
+    cell::RefCell,
+    io,
+    process::{ExitStatus, Stdio},
+    time::Duration,
+};
 
 use anyhow::Context as _;
+use futures_util::{FutureExt as _, future::join_all};
 use loadgen_console::signals::Stops;
 use tokio::{
     process::{Child, Command},
@@ -37,8 +43,21 @@ impl Interrupts {
     }
 
     /// Runs a command to its end. After a signal, waits until the child has cleaned up, and fails with [`Interrupted`].
+    #[cfg(feature = "mutants")]
     pub(crate) fn run(&self, command: Command) -> anyhow::Result<Exited> {
-        self.block_on(async |stops| super::run(command, stops.next()).await)
+        Ok(self.run_all(vec![(command, Stdio::null())])?.remove(0))
+    }
+
+    /// Runs commands at the same time, each with its standard input, to their end. After a signal, waits until the children
+    /// have cleaned up, and fails with [`Interrupted`].
+    pub(crate) fn run_all(&self, commands: Vec<(Command, Stdio)>) -> anyhow::Result<Vec<Exited>> {
+        self.block_on(async |stops| {
+            let stop = stops.next().map(drop).shared();
+            let children = commands
+                .into_iter()
+                .map(|(command, input)| super::run_with_input(command, input, stop.clone()));
+            join_all(children).await.into_iter().collect()
+        })
     }
 
     /// The same for something that starts its child process itself.

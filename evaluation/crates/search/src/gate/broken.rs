@@ -59,8 +59,8 @@ pub(super) fn broken_by(head: &Run) -> Option<String> {
 
 /// What could not be observed in more runs of the head than chance explains; or in some of them, although every run of
 /// the base
-/// shows it. It may have been a regression.
-pub(super) fn blind(pairs: &Whole<'_>) -> Vec<String> {
+/// shows it. It may have been a regression. Each comes with whether chance may explain it.
+pub(super) fn blind(pairs: &Whole<'_>) -> Vec<(String, bool)> {
     let runs = pairs.iter().flat_map(|(_, pair)| pair.iter());
     let reasons: BTreeSet<&String> = runs.flat_map(|run| &run.blind).collect();
     let mut told = Vec::new();
@@ -68,11 +68,10 @@ pub(super) fn blind(pairs: &Whole<'_>) -> Vec<String> {
         let is_blind =
             |side: usize| pairs.iter().filter(|(_, pair)| pair[side].blind.contains(reason)).count();
         let [base, head] = [0, 1].map(is_blind);
-        if head > 0 && (base == 0 || more_runs(base, head, pairs.len()) < ALPHA) {
-            told.push(format!(
-                "{reason} in {head} of {} runs of the head, and in {base} of the base",
-                pairs.len()
-            ));
+        let may_be_chance = more_runs(base, head, pairs.len()) >= ALPHA;
+        if head > 0 && (base == 0 || !may_be_chance) {
+            let runs = format!("{head} of {} runs of the head, and in {base} of the base", pairs.len());
+            told.push((format!("{reason} in {runs}"), may_be_chance));
         }
     }
     told

@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 
 use evaluation_analysis::{
-    inference::{Estimate, more_in_pairs},
+    inference::{MIN_PAIRS, more_in_pairs},
     verdict::Verdict,
 };
-use loadgen_record::quantity::percent;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
 use super::{
-    Limits, Looks,
+    Finding, Limits, Looks, Row,
     broken::{blind, broken, broken_by},
     estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, estimates, is_exact},
     pairs::{Pair, Whole, is_alternating, unlike},
@@ -20,45 +19,6 @@ use crate::runs::{Metric, Profile, Run, SHORTEST_MS, facts::Difference, remarks}
 
 /// Elections in this many runs of the head are doubted if the base has none.
 const FEW_RUNS: usize = 3;
-
-/// The result for one metric.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Finding {
-    /// It is not worse than its limit.
-    Holds,
-    /// It is worse, beyond the limit and beyond chance.
-    Regressed,
-    /// The runs do not show whether it is worse.
-    Undecided,
-}
-
-impl Finding {
-    /// The name used in reports.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Holds => "holds",
-            Self::Regressed => "regressed",
-            Self::Undecided => "undecided",
-        }
-    }
-}
-
-/// One metric of all pairs.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Row {
-    /// The metric that was compared.
-    pub(crate) metric: Metric,
-    /// The median of the base's runs.
-    pub(crate) base: f64,
-    /// The median of the head's.
-    pub(crate) head: f64,
-    /// How much worse the head is.
-    pub(crate) worse: Estimate,
-    /// How much worse it may be: 0.05 is 5 %.
-    pub(crate) limit: f64,
-    /// Whether the metric regressed, given the estimate and the limit.
-    pub(crate) finding: Finding,
-}
 
 /// How runs are compared.
 #[derive(Debug, Clone, Copy)]
@@ -80,6 +40,12 @@ pub(crate) struct Decision {
     pub(crate) runs: [Vec<Run>; 2],
     /// Passes if everything holds, fails if something regressed.
     pub(crate) verdict: Verdict,
+    /// Whether nothing but noise keeps it from passing, if anything does.
+    pub(crate) can_pass: bool,
+    /// Whether further pairs are needless.
+    pub(crate) is_clear: bool,
+    /// Whether the runs of each pair were made at the same time, if that is known.
+    pub(crate) at_once: Option<bool>,
     /// Why it does not pass, most serious first.
     pub(crate) reasons: Vec<String>,
     /// Remarks that do not change the verdict.
@@ -97,12 +63,14 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
-    /// Adds a reason why it cannot pass.
-    pub(crate) fn doubt(&mut self, reason: String) {
-        self.reasons.push(reason);
-        if self.verdict == Verdict::Pass {
-            self.verdict = Verdict::Inconclusive;
+    /// Adds a reason why it cannot pass, which is not noise.
+    pub(crate) fn block(&mut self, reason: String) {
+        self.can_pass = false;
+        if self.verdict == Verdict::Fail {
+            return self.reasons.push(reason);
         }
+        self.verdict = Verdict::Inconclusive;
+        self.reasons.insert(0, reason);
     }
 }
 
@@ -112,7 +80,7 @@ pub(crate) fn require(limited: &[String], decisions: &mut [Decision]) {
         if !decisions.iter().flat_map(|decision| &decision.rows).any(|row| row.metric.to_string() == *metric)
         {
             for decision in &mut *decisions {
-                decision.doubt(format!("{metric} has a limit, but the runs do not measure it"));
+                decision.block(format!("{metric} has a limit, but the runs do not measure it"));
             }
         }
     }
@@ -157,7 +125,7 @@ pub(crate) fn decide(
     let is_whole = |pair: &Pair<'_>| pair.iter().all(|run| run.interrupted.is_none());
     let whole = Vec::from_iter(pairs.iter().copied().enumerate().filter(|(_, pair)| is_whole(pair)));
     let elections = [0, 1].map(|side| whole.iter().map(|(_, pair)| pair[side].elections).sum());
-    let estimates = estimates(&whole, looks, &mut ChaCha8Rng::seed_from_u64(1));
+    let estimates = estimates(&whole, &mut ChaCha8Rng::seed_from_u64(1));
     let p = ALPHA / looks.tests(estimates.len()) as f64;
 
     let in_turns = is_alternating(pairs) || pairs.iter().flatten().all(|run| run.is_simulated());
@@ -166,23 +134,27 @@ pub(crate) fn decide(
         .map(|(metric, [base, head], worse)| {
             let usual = limits.of(&metric);
             let limit = if is_exact(&metric, &whole) { limits.of_exact(&metric) } else { usual };
-            let most = limit.ln_1p();
+            let most = metric.worsening_by(limit);
             let finding = match () {
                 () if !in_turns && !metric.is_count() => Finding::Undecided,
                 () if worse.low > most && worse.p < p => Finding::Regressed,
                 // An exact count may be a little higher with one seed, and lower with another.
-                () if worse.low <= most && worse.high <= usual.max(limit).ln_1p() => Finding::Holds,
+                () if worse.low <= most && worse.high <= metric.worsening_by(usual.max(limit)) => {
+                    Finding::Holds
+                }
                 () => Finding::Undecided,
             };
             Row { metric, base, head, worse, limit, finding }
         })
         .collect();
-    let of = |finding: Finding| rows.iter().filter(move |row| row.finding == finding);
+    let mut ranked = Vec::from_iter(&rows);
+    ranked.sort_by(|a, b| b.excess().total_cmp(&a.excess()));
+    let of = |finding: Finding| ranked.iter().copied().filter(move |row| row.finding == finding);
     let broken = broken(&whole, p);
 
     let mut failures: Vec<String> = head.iter().filter_map(violations).collect();
     let mut doubts = Vec::new();
-    let mut measured = Vec::new();
+    let mut measured = Vec::from_iter(of(Finding::Regressed).map(Row::sentence));
     let more_elections = format!("{} elections instead of {}", elections[1], elections[0]);
     let mut notes = notes(pairs);
     match more_in_pairs(whole.iter().map(|(_, pair)| pair.map(|run| run.elections))) {
@@ -198,8 +170,6 @@ pub(crate) fn decide(
         }
         _ => {}
     }
-    measured
-        .extend(of(Finding::Regressed).map(|row| format!("{} is worse by {}", row.metric, row.interval())));
     // A limit may be on a time.
     let trusted = if in_turns { &mut measured } else { &mut doubts };
     trusted.extend(broken.failures);
@@ -211,26 +181,33 @@ pub(crate) fn decide(
         }
     }
     doubts.extend(broken.doubts);
-    doubts.extend(unseen(pairs, &whole, &rows, limits));
+    let mut blocks = unseen(pairs, &whole, &rows, limits);
+    for (text, may_be_chance) in blind(&whole) {
+        if may_be_chance { &mut doubts } else { &mut blocks }.push(text);
+    }
     notes.extend(too_rare(&rows, limits));
     if !in_turns {
         let why = "a slower machine would look like a slower program";
-        doubts.push(format!("the runs of base and head were not interleaved: {why}"));
+        blocks.push(format!("the runs of base and head were not interleaved: {why}"));
     }
     // A pass says something about latency, however coarse the runs are.
     let is_median = |row: &Row| matches!(row.metric, Metric::Median(..));
     let has_latency = of(Finding::Holds).any(is_median);
     for row in of(Finding::Undecided).filter(|_| in_turns) {
-        let doubt =
-            format!("{} may be worse by {}; the limit is {}", row.metric, row.interval(), percent(row.limit));
-        match limits.requires(&row.metric) || row.worse.low > 0.0 || (is_median(row) && !has_latency) {
-            true => doubts.push(doubt),
-            false => notes.push(format!("{doubt}. It is too noisy to affect the verdict")),
+        let is_worse = row.worse.low > 0.0 || (row.excess() > 0.0 && row.worse.p < DOUBTED_P);
+        match limits.requires(&row.metric) || is_worse || (is_median(row) && !has_latency) {
+            true => doubts.push(row.sentence()),
+            false => notes.push(format!("{}. It is too noisy to affect the verdict", row.sentence())),
         }
     }
-    let verdict = Verdict::of(!failures.is_empty(), !doubts.is_empty());
-    let worst = worst(&whole, &rows);
-    failures.append(&mut doubts);
+    let verdict = Verdict::of(!failures.is_empty(), !doubts.is_empty() || !blocks.is_empty());
+    let can_pass = failures.is_empty() && blocks.is_empty();
+    // An early pass must not hide what further pairs could show, such as a rare, slow request.
+    let has_hint = rows.iter().any(Row::is_suspect) || elections[1] > elections[0];
+    let is_clear = verdict == Verdict::Fail || (verdict == Verdict::Pass && !has_hint);
+    let leading = of(Finding::Regressed).chain(of(Finding::Undecided)).chain(of(Finding::Holds)).next();
+    let worst = leading.and_then(|row| worst(&whole, row));
+    failures.extend(blocks.into_iter().chain(doubts));
     notes.extend(broken.notes);
     let left_out = pairs.iter().filter(|pair| !is_whole(pair)).map(|pair| pair[1]);
     notes.extend(left_out.chain(&head[pairs.len()..]).filter_map(broken_by));
@@ -243,6 +220,9 @@ pub(crate) fn decide(
         versions: commits(base).zip(commits(head)).map(Into::into),
         runs: sides.clone(),
         verdict,
+        can_pass,
+        is_clear,
+        at_once: None,
         reasons: failures,
         notes,
         rows,
@@ -273,7 +253,15 @@ fn unseen(pairs: &[Pair<'_>], whole: &Whole<'_>, rows: &[Row], limits: &Limits) 
     {
         unseen.push("no request type has enough samples to compare its latency".to_owned());
     }
-    unseen.extend(blind(whole));
+    if (1..MIN_PAIRS).contains(&whole.len()) {
+        unseen.push(format!(
+            "a decision takes {MIN_PAIRS} pairs, and there {}",
+            match whole.len() {
+                1 => "is 1".to_owned(),
+                count => format!("are {count}"),
+            }
+        ));
+    }
     let missing = missing(whole).filter(|metric| limits.requires(metric));
     unseen.extend(missing.map(|metric| format!("{metric} is missing in runs of the head")));
     // Runs of the head may be incomplete because of the change.
@@ -292,21 +280,6 @@ fn unseen(pairs: &[Pair<'_>], whole: &Whole<'_>, rows: &[Row], limits: &Limits) 
     unseen
 }
 
-impl Row {
-    /// The interval in percent: `+7 to +12 %`.
-    pub(crate) fn interval(&self) -> String {
-        let [low, high] = [self.worse.low, self.worse.high].map(|value| value.exp_m1() * 100.0);
-        // Any increase of an exact count is a regression, so it must not be rounded to zero.
-        let is_visible = |digits: &usize| low * 10_f64.powi(*digits as i32) > 0.5;
-        let digits = (1..=6).find(is_visible).unwrap_or(1);
-        match (self.worse.low.is_finite(), self.worse.high.is_finite()) {
-            (true, true) => format!("{low:+.digits$} to {high:+.digits$} %"),
-            (true, false) => format!("{low:+.digits$} % or more"),
-            _ => "an unknown amount".to_owned(),
-        }
-    }
-}
-
 /// The metrics that most runs of the base have, but fewer of the head, or too few of the same pairs to be compared. For instance,
 /// too few operations were answered.
 fn missing<'a>(pairs: &'a Whole<'_>) -> impl Iterator<Item = &'a Metric> {
@@ -321,11 +294,8 @@ fn missing<'a>(pairs: &'a Whole<'_>) -> impl Iterator<Item = &'a Metric> {
     })
 }
 
-/// The pair in which the worst regression is at its worst. Without a regression, that of the most undecided metric.
-fn worst(pairs: &Whole<'_>, rows: &[Row]) -> Option<usize> {
-    let beyond = |row: &&Row| row.worse.value - row.limit.ln_1p();
-    let rank = |row: &&Row| (row.finding == Finding::Regressed, row.finding == Finding::Undecided);
-    let row = rows.iter().max_by(|a, b| rank(a).cmp(&rank(b)).then(beyond(a).total_cmp(&beyond(b))))?;
+/// The pair in which a metric is at its worst.
+fn worst(pairs: &Whole<'_>, row: &Row) -> Option<usize> {
     let worsening = |pair: &Pair<'_>| {
         let value = |side: usize| match &row.metric {
             Metric::Faults(time, _, kind) => {

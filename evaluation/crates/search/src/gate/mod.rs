@@ -6,11 +6,13 @@ mod decision;
 mod estimates;
 mod limits;
 mod pairs;
+mod row;
 pub(crate) mod show;
 
-pub(crate) use decision::{Decision, Finding, Row, Rule, decide, require};
-pub(crate) use estimates::Looks;
+pub(crate) use decision::{Decision, Rule, decide, require};
+pub(crate) use estimates::{Looks, MIN_FAULTS, MIN_RUNS};
 pub(crate) use limits::{Limits, MetricError};
+pub(crate) use row::{Finding, Row};
 
 #[cfg(test)]
 mod tests;

@@ -30,7 +30,9 @@ impl Decision {
     fn write(&self, out: &mut Document) {
         let why = self.reasons.first().map_or_else(String::new, |reason| format!(": {reason}"));
         let pairs = counted(self.pairs as u64, "pair");
-        out.heading(2, &format!("{}: {}, after {pairs}{why}", self.name, verdict(self.verdict)));
+        let is_blocked = self.verdict == Verdict::Inconclusive && !self.can_pass;
+        let blocked = if is_blocked { " and cannot pass" } else { "" };
+        out.heading(2, &format!("{}: {}{blocked}, after {pairs}{why}", self.name, verdict(self.verdict)));
         let versions = self.versions.iter().map(|[base, head]| format!("base: {base}; head: {head}"));
         let remarks = self.reasons.iter().skip(1).cloned().chain(versions).chain(self.notes.iter().cloned());
         out.list(&Vec::from_iter(remarks));
@@ -38,7 +40,7 @@ impl Decision {
         let metric = |row: &Row| {
             let [base, head] = [row.base, row.head].map(|value| row.metric.words(value));
             let finding = row.finding.name().to_owned();
-            [row.metric.to_string(), base, head, row.interval(), percent(row.limit), finding]
+            [row.metric.to_string(), base, head, row.change(), percent(row.limit), finding]
         };
         let metrics = Table::default()
             .columns(Column::Short, ["metric"])
@@ -61,7 +63,7 @@ impl Decision {
     /// For a CI system: one case for each metric.
     pub(crate) fn suite(&self) -> Suite {
         let metric = |row: &Row| {
-            let told = || format!("worse by {}, the limit is {}", row.interval(), percent(row.limit));
+            let told = || format!("worse by {}, the limit is {}", row.change(), percent(row.limit));
             let outcome = match row.finding {
                 Finding::Holds => Outcome::Passed,
                 Finding::Regressed => Outcome::Failed(told()),
@@ -82,14 +84,14 @@ impl Decision {
 
 /// For scripts: one entry for each scenario.
 pub(crate) fn json(decisions: &[Decision]) -> String {
-    let bound = |value: f64| value.is_finite().then(|| value.exp_m1());
     let metric = |row: &Row| {
+        let bound = |value: f64| value.is_finite().then(|| row.metric.share_of(value));
         json!({
             "name": row.metric.to_string(),
             "unit": row.metric.unit(),
             "base": row.base,
             "head": row.head,
-            "worse": row.worse.value.exp_m1(),
+            "worse": bound(row.worse.value),
             "worse_at_least": bound(row.worse.low),
             "worse_at_most": bound(row.worse.high),
             "p": row.worse.p,
@@ -106,7 +108,9 @@ pub(crate) fn json(decisions: &[Decision]) -> String {
         json!({
             "scenario": decision.name,
             "verdict": verdict(decision.verdict),
+            "can_pass": decision.can_pass,
             "pairs": decision.pairs,
+            "at_once": decision.at_once,
             "reasons": decision.reasons,
             "notes": decision.notes,
             "elections": decision.elections,

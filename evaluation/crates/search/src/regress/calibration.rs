@@ -118,8 +118,10 @@ impl Calibration {
             .iter()
             .filter_map(|row| {
                 let noise = noise(&row.worse, decision.pairs)?;
-                let smallest_change = smallest_change(noise, decision.pairs, decision.p)?.exp_m1();
-                Some((row.metric.to_string(), Resolution { noise: noise.exp_m1(), smallest_change }))
+                let smallest_change = smallest_change(noise, decision.pairs, decision.p)?;
+                let [noise, smallest_change] =
+                    [noise, smallest_change].map(|value| row.metric.share_of(value));
+                Some((row.metric.to_string(), Resolution { noise, smallest_change }))
             })
             .collect();
         let pairs = decision.pairs;

@@ -7,7 +7,7 @@ use std::{
 
 use super::SIDES;
 
-/// How many runs of each side are watched. An editor may read a file during one of them, but hardly during each.
+/// How many runs of each side show a gap. An editor may read a file during one of them, but hardly during each.
 pub(super) const WATCHED_RUNS: usize = 2;
 
 /// What was read during one build or run of a side.

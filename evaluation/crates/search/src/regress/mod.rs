@@ -1,4 +1,4 @@
-//! `evaluation regress`: alternates runs of two versions on this machine until it is clear whether one is worse.
+//! `evaluation regress`: runs two versions on this machine until it is clear whether one is worse.
 
 mod build;
 mod calibration;
@@ -8,7 +8,9 @@ mod limits;
 mod machine;
 mod plan;
 mod recorded;
+mod results;
 mod same;
+mod schedule;
 mod series;
 mod session;
 mod source;
@@ -17,12 +19,10 @@ mod trees;
 mod watch;
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
-use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{ci, document::Format, terminal::coloured};
@@ -30,10 +30,12 @@ use loadgen_console as console;
 use loadgen_scenario::Driver;
 
 pub use self::recorded::compare;
+pub(crate) use self::results::JSON as RESULT;
 use self::{
     calibration::Calibration,
     git::Repository,
     plan::RepeatedScenario,
+    schedule::Schedule,
     series::{Built, Series},
     session::Session,
     source::Source,
@@ -46,11 +48,7 @@ use crate::{
 };
 
 /// The names of the two versions, and of the folders of their runs.
-const SIDES: [&str; 2] = ["base", "head"];
-/// How often the results are examined: after as many pairs as were asked for, and after twice as many.
-const LOOKS: usize = 2;
-/// The metrics beside the median of each request: `throughput`, `success_rate`, `p99`, `cpu` and `memory`.
-const COMMON_METRICS: usize = 5;
+pub(crate) const SIDES: [&str; 2] = ["base", "head"];
 const IF_UNDECIDED: &str = "no regression was shown. To get a decision, run more pairs with --at-most, or let \
     `evaluation regress calibrate` find the limits that this machine can resolve";
 
@@ -94,6 +92,9 @@ enum RegressCommand {
         scenario: PathBuf,
         #[arg(long = "output")]
         out: PathBuf,
+        /// Run at once with the run at the other end of standard input, and say whether after it.
+        #[arg(long)]
+        follows: Option<bool>,
     },
 }
 
@@ -150,10 +151,13 @@ impl JudgingArgs {
 
 #[derive(Debug, Args)]
 struct RunnerArgs {
-    /// Pairs of runs per scenario and round. An unclear result gets a second round, so up to 2N pairs are run.
-    /// Calibration runs both rounds.
-    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..=100))]
-    at_most: u16,
+    /// Give up after 2N pairs of runs. The default is 12, or more if the scenario's faults need that. Calibration runs
+    /// all pairs.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    at_most: Option<u16>,
+    /// Run base and head one after the other, even if they could run at once.
+    #[arg(long)]
+    alternate: bool,
     /// The seed of the order of the runs.
     #[arg(long, value_name = "N", default_value_t = 1)]
     order: u64,
@@ -178,10 +182,9 @@ fn parse_set(typed: &str) -> Result<(String, String), &'static str> {
 }
 
 impl RunnerArgs {
-    /// After how many pairs the results are looked at.
-    fn looks(&self) -> [usize; LOOKS] {
-        let first = usize::from(self.at_most);
-        [first, 2 * first]
+    /// The most pairs that are run of a scenario.
+    fn most_pairs(&self, plan: &RepeatedScenario) -> usize {
+        plan.most_pairs(self.at_most.map(|half| 2 * usize::from(half)))
     }
 }
 
@@ -214,7 +217,9 @@ pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
             console::print(&format!("{}\n", program.display()))?;
             Ok(ExitCode::SUCCESS)
         }
-        Some(RegressCommand::PreparedRun { scenario, out }) => series::prepared_run(&scenario, out),
+        Some(RegressCommand::PreparedRun { scenario, out, follows }) => {
+            series::prepared_run(&scenario, out, follows)
+        }
         None => gate(&args.gate),
     };
     match done {
@@ -250,74 +255,64 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     let limited = judging.limited(&plans.iter().map(RepeatedScenario::names).collect::<Vec<_>>())?;
     let limits = plans.iter().map(|plan| {
         let usual = Path::new(calibration::USUAL);
-        let [_, pairs] = runner_args.looks();
+        let pairs = runner_args.most_pairs(plan);
         let asked = args.calibration.as_deref();
         let smallest = calibration::smallest(asked, usual, &plan.name, &plan.facts(), pairs, plan.names())?;
         judging.limits(plan.names(), smallest)
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
     ci::ensure_writable(judging.junit.as_deref())?;
-    let looks = Looks { each: LOOKS, scenarios: plans.len() };
-    let requests = plans.iter().map(|plan| plan.names().own().count()).fold(1, usize::max);
-    let needed = looks.min_pairs(COMMON_METRICS + requests).div_ceil(LOOKS);
-    if usize::from(runner_args.at_most) < needed {
-        console::aside(format_args!(
-            "warning: --at-most {} is too small to show a regression of latency or throughput, however large; use at least {needed}",
-            runner_args.at_most
-        ));
+    for plan in &plans {
+        if let Some(why) = plan.cannot_pass(runner_args.most_pairs(plan)) {
+            console::aside(format_args!("warning: {} cannot pass: {why}", plan.name));
+        }
     }
     let session = Session::begin([base, head], judging.allow_same, &plans, runner_args)?;
-    let mut decisions = Vec::new();
-    for (index, limits) in limits.iter().enumerate() {
+    let (mut decisions, mut checkouts) = (Vec::new(), Vec::new());
+    for (index, (plan, limits)) in plans.iter().zip(&limits).enumerate() {
         let varied = [session.versions[index].varied(), judging.varied.clone()].concat();
-        let rule = Rule { limits, looks, varied: &varied };
-        decisions.push(run_until_clear(
-            session.series(index)?,
-            rule,
-            runner_args.looks(),
-            session.others(index),
-        )?);
+        let most = runner_args.most_pairs(plan);
+        let rule = Rule { limits, looks: Looks::after(most, most, plans.len()), varied: &varied };
+        let series = session.series(index)?;
+        if let Built::Custom(stage) = &series.built {
+            checkouts.push(stage.folder());
+        }
+        decisions.push(run_until_clear(series, rule, most, session.others(index))?);
     }
     require(&limited, &mut decisions);
-    let markdown = show::render(&decisions, Format::Markdown);
-    for (file, text) in [("regression.md", markdown), ("regression.json", show::json(&decisions))] {
-        let path = session.out.join(file);
-        fs::write(&path, text).with_context(|| path.display().to_string())?;
-    }
+    results::write(&session.out, &decisions, checkouts)?;
     console::aside(format_args!("all runs and results: {}", session.out.display()));
     // With several scenarios, one file would be named for all of them.
     let about = if let [only] = &args.scenarios[..] { Some(only.as_path()) } else { None };
     tell(&decisions, judging, about)
 }
 
-/// Executes pairs of runs until the results are clear, or were examined for the last time. `others` is the percentage of the
+/// Executes pairs of runs until the result is clear, but at `most` this many. `others` is the percentage of the
 /// CPU that other programs may use.
 fn run_until_clear(
     mut series: Series<'_>,
     rule: Rule<'_>,
-    [first, last]: [usize; LOOKS],
+    most: usize,
     others: Option<f64>,
 ) -> anyhow::Result<Decision> {
     let name = &series.plan.name;
     let mut decision = loop {
         series.add_pair()?;
-        let pairs = series.pairs();
-        let is_wrong = series.runs[1].last().is_some_and(|run| !run.violations.is_empty());
-        if is_wrong || pairs == first || pairs == last {
-            let disturbed = others.and_then(|limit| series.disturbance.beyond(limit));
-            let decision = decide(name, &series.runs, rule, disturbed.as_deref())
-                .map_err(|found| incomparable(&found))?;
-            if decision.verdict != Verdict::Inconclusive || pairs == last {
-                break decision;
-            }
-            console::remark(format_args!("{name}: undecided after pair {pairs}"));
+        let disturbed = others.and_then(|limit| series.disturbance.beyond(limit));
+        let rule = Rule { looks: Looks::after(series.pairs(), most, rule.looks.scenarios), ..rule };
+        let decision =
+            decide(name, &series.runs, rule, disturbed.as_deref()).map_err(|found| incomparable(&found))?;
+        if decision.is_clear || series.pairs() >= most {
+            break decision;
         }
     };
+    decision.at_once = Some(matches!(series.schedule, Schedule::AtOnce(_)));
+    decision.notes.insert(0, series.schedule.in_words());
     decision.versions = Some(series.labels.clone());
     if let Built::Custom(stage) = &mut series.built {
         decision.notes.append(&mut stage.notes);
         if let Some(doubt) = stage.doubt.take() {
-            decision.doubt(doubt);
+            decision.block(doubt);
         }
     }
     decision.notes.extend(series.disturbance.in_words());
@@ -339,11 +334,11 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
     let mut calibration = Calibration::read_or_new(&args.calibration)?;
     let session = Session::begin([&args.program, &args.program], true, &plans, runner_args)?;
     let limits = Limits::default();
-    let rule = Rule { limits: &limits, looks: Looks { each: LOOKS, scenarios: plans.len() }, varied: &[] };
     for (index, plan) in plans.iter().enumerate() {
         let mut series = session.series(index)?;
-        let [_, last] = runner_args.looks();
-        while series.pairs() < last {
+        let most = runner_args.most_pairs(plan);
+        let rule = Rule { limits: &limits, looks: Looks::after(most, most, plans.len()), varied: &[] };
+        while series.pairs() < most {
             series.add_pair()?;
         }
         if let Some(why) = session.others(index).and_then(|limit| series.disturbance.beyond(limit)) {
@@ -381,24 +376,4 @@ fn tell(decisions: &[Decision], judging: &JudgingArgs, about: Option<&Path>) -> 
     console::print(&text)?;
     let any = |verdict| decisions.iter().any(|decision| decision.verdict == verdict);
     Ok(Verdict::of(any(Verdict::Fail), any(Verdict::Inconclusive)).into())
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
-
-    use super::*;
-
-    #[derive(Parser)]
-    struct Line {
-        #[command(flatten)]
-        runner_args: RunnerArgs,
-    }
-
-    #[test]
-    fn twelve_pairs_are_looked_at_and_once_more_twenty_four() {
-        let looks = |arguments: &[&str]| Line::parse_from(["x"].iter().chain(arguments)).runner_args.looks();
-        assert_eq!(looks(&[]), [12, 24]);
-        assert_eq!(looks(&["--at-most", "20"]), [20, 40]);
-    }
 }

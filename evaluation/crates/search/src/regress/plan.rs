@@ -1,16 +1,28 @@
 //! The scenarios that are compared, and how each of them is run.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
 };
 
 use anyhow::Context as _;
+use evaluation_analysis::inference::MIN_PAIRS;
 use loadgen_run::describe_machine;
-use loadgen_scenario::{Driver, Edit, Scenario, ScenarioChange, ScenarioText, client::OperationNames};
+use loadgen_scenario::{
+    Arrival, Driver, Edit, Scenario, ScenarioChange, ScenarioText, Target, client::OperationNames,
+};
 use toml::{Table, Value};
 
-use crate::runs::facts::{Facts, expected};
+use crate::{
+    gate::{MIN_FAULTS, MIN_RUNS},
+    runs::{
+        MIN_CUSTOM_ANSWERS,
+        facts::{Facts, expected},
+    },
+};
+
+/// The most pairs of a scenario, unless the user or its faults ask for another number.
+const USUAL_PAIRS: usize = 24;
 
 /// A scenario that is run many times, to compare two builds.
 #[derive(Debug)]
@@ -83,6 +95,45 @@ impl RepeatedScenario {
         expected(&self.scenario, &describe_machine())
     }
 
+    /// The pairs that it takes to compare the downtime of each type of fault; 0 without faults.
+    fn pairs_for_faults(&self) -> usize {
+        let mut counts = BTreeMap::<_, usize>::new();
+        self.scenario.faults.iter().for_each(|fault| *counts.entry(fault.kind.name()).or_default() += 1);
+        counts.values().map(|count| MIN_FAULTS[0].div_ceil(*count).max(MIN_RUNS)).max().unwrap_or(0)
+    }
+
+    /// The most pairs that are run, if the user has `asked` for this many.
+    pub(super) fn most_pairs(&self, asked: Option<usize>) -> usize {
+        // Each role needs its own faults, and the leader gets the fewest.
+        let faults = &self.scenario.faults;
+        let targets = BTreeSet::from_iter(faults.iter().map(|fault| format!("{:?}", fault.target))).len();
+        let is_random = faults.iter().any(|fault| fault.target == Target::Random);
+        let roles = if is_random { self.scenario.cluster.size() as usize } else { targets.min(2) };
+        asked.unwrap_or_else(|| USUAL_PAIRS.max(roles * self.pairs_for_faults()))
+    }
+
+    /// Why a comparison with at most this many pairs cannot pass, if that is known before it starts.
+    pub(super) fn cannot_pass(&self, pairs: usize) -> Option<String> {
+        let (load, for_faults) = (&self.scenario.load, self.pairs_for_faults());
+        let arrivals: f64 =
+            load.stages.iter().filter(|stage| !stage.warmup).map(|stage| stage.operations()).sum();
+        let requests = arrivals * load.requests_per_arrival();
+        let advice = |needed: usize| format!("Leave out --at-most, or raise it to {}", needed.div_ceil(2));
+        if pairs < for_faults {
+            let faults = MIN_FAULTS[0];
+            Some(format!(
+                "comparing downtime takes {faults} faults of each type, and so {for_faults} pairs. {}",
+                advice(for_faults)
+            ))
+        } else if pairs < MIN_PAIRS {
+            Some(format!("a decision takes {MIN_PAIRS} pairs. {}", advice(MIN_PAIRS)))
+        } else {
+            (load.arrival != Arrival::Closed && requests < MIN_CUSTOM_ANSWERS as f64).then(|| {
+                format!("comparing latency takes {MIN_CUSTOM_ANSWERS} requests in a run. Raise the rate or the duration")
+            })
+        }
+    }
+
     /// The options of `run` for the pair with this number. In a simulation, the same seed would give the same run
     /// again: each pair has one of its own.
     pub(super) fn options(&self, pair: usize) -> Vec<String> {
@@ -133,6 +184,26 @@ mod tests {
         assert_eq!(value("17", Some(&"16".into())), Value::from("17"));
         assert_eq!(value("0.50", Some(&0.1.into())), Value::from(0.5));
         assert_eq!(value("redis:7", None), Value::from("redis:7"));
+    }
+
+    #[test]
+    fn a_comparison_makes_enough_faults_or_says_that_it_cannot_pass() {
+        let folder = tempfile::tempdir().unwrap();
+        let plan = |rate: u32, fault: &str| {
+            let file = folder.path().join("tiny.toml");
+            std::fs::write(
+                &file,
+                format!("version = 1\nload.stages = [{{ for = '2s', rate = {rate} }}]\n{fault}"),
+            )
+            .unwrap();
+            RepeatedScenario::all(&[file], None, &[]).unwrap().remove(0)
+        };
+        let one_kill = plan(100, "fault = [{ at = '1s', do = 'kill', target = 'leader' }]");
+        assert_eq!([None, Some(20)].map(|asked| one_kill.most_pairs(asked)), [50, 20]);
+        assert!(one_kill.cannot_pass(20).unwrap().ends_with("raise it to 25"));
+        assert_eq!((one_kill.cannot_pass(50), plan(100, "").cannot_pass(6)), (None, None));
+        assert_eq!(plan(100, "").most_pairs(None), 24);
+        assert!(plan(100, "").cannot_pass(4).is_some() && plan(2, "").cannot_pass(24).is_some());
     }
 
     #[test]

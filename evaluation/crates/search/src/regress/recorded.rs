@@ -35,7 +35,7 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     let rule = Rule { limits: &limits, looks: Looks { each: 1, scenarios: 1 }, varied: &judging.varied };
     let mut decision = decide(&name, &sides, rule, None).map_err(|found| super::incomparable(&found))?;
     if let Some(first) = shared.first() {
-        decision.doubt(format!(
+        decision.block(format!(
             "{} of the head's recordings are also the base's, such as {}; {}",
             shared.len(),
             first.path.display(),
@@ -44,7 +44,7 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     }
     // The change may be why they did not finish.
     if unfinished_head.len() > unfinished_base.len() {
-        decision.doubt(format!(
+        decision.block(format!(
             "{} runs of the head did not finish, and {} of the base",
             unfinished_head.len(),
             unfinished_base.len()

@@ -1,14 +1,24 @@
-//! Alternates runs of two versions.
+//! Makes the pairs of runs of two versions.
 
 use std::{
     collections::BTreeSet,
-    fs,
+    fs::{self, File},
+    io,
+    os::{
+        fd::{AsFd as _, OwnedFd},
+        unix::net::UnixStream,
+    },
     path::{Path, PathBuf},
-    process::ExitCode,
+    process::{ExitCode, Stdio},
+    sync::Arc,
 };
 
 use anyhow::Context as _;
 use loadgen_console as console;
+use loadgen_run::{
+    RunOptions,
+    duet::{Duet, Obstacle},
+};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::process::Command;
@@ -17,10 +27,11 @@ use super::{
     SIDES,
     machine::Disturbance,
     plan::RepeatedScenario,
+    schedule::{Reason, Schedule, competition, is_worse_together},
     stage::{Review, Stage},
 };
 use crate::{
-    child::{self, Interrupts},
+    child::{self, ChildError, Interrupts},
     runs::{Run, run_folders},
 };
 
@@ -44,6 +55,7 @@ pub(super) struct Series<'a> {
     pub(super) interrupts: &'a Interrupts,
     /// How much other programs have disturbed the runs.
     pub(super) disturbance: Disturbance,
+    pub(super) schedule: Schedule,
     /// The runs of the base, and those of the head.
     pub(super) runs: [Vec<Run>; 2],
 }
@@ -54,43 +66,105 @@ impl Series<'_> {
         self.runs[0].len()
     }
 
-    /// Runs the next pair.
+    /// Runs the next pair. If that shows that the earlier ones are not comparable with it, they are removed.
     pub(super) fn add_pair(&mut self) -> anyhow::Result<()> {
-        let number = self.pairs();
-        for side in if head_first(self.order, number) { [1, 0] } else { [0, 1] } {
-            let command = match &mut self.built {
-                Built::Programs(programs) => {
-                    let mut command = Command::new(&programs[side]);
-                    command.arg("run").arg(&self.plan.file).args(self.plan.options(number));
-                    command
-                }
-                Built::Custom(stage) => stage.command(side, self.interrupts)?,
-            };
-            let out = self.out.join(SIDES[side]);
-            let run =
-                self.disturbance.during(|| record(command, &out, self.interrupts)).with_context(|| {
-                    format!(
-                        "the {}, {}, has recorded no run of {}",
-                        SIDES[side],
-                        self.labels[side],
-                        self.plan.file.display()
-                    )
-                })?;
-            if let Built::Custom(stage) = &mut self.built {
-                stage.end_run(side);
+        while let Some(schedule) = self.try_pair()? {
+            if let Schedule::AtOnce(_) = schedule {
+                console::remark(format_args!("{}: base and head can run at once", self.plan.name));
+            } else {
+                console::remark(format_args!("{}: starting again; {}", self.plan.name, schedule.in_words()));
             }
+            (self.schedule, self.runs) = (schedule, Default::default());
+            for side in SIDES {
+                let folder = self.out.join(side);
+                fs::remove_dir_all(&folder).with_context(|| folder.display().to_string())?;
+            }
+        }
+        console::remark(format_args!("{}: pair {} is done", self.plan.name, self.pairs()));
+        Ok(())
+    }
+
+    /// Whether a check has failed in the latest run of the head.
+    fn has_violation(&self) -> bool {
+        self.runs[1].last().is_some_and(|run| !run.violations.is_empty())
+    }
+
+    /// Runs a pair. Returns another schedule if the series has to start again with that.
+    fn try_pair(&mut self) -> anyhow::Result<Option<Schedule>> {
+        let order = if head_first(self.order, self.pairs()) { [1, 0] } else { [0, 1] };
+        if let Schedule::AtOnce(_) = self.schedule {
+            return Ok(self.at_once(order)?.map(Schedule::Alternate));
+        }
+        order.into_iter().try_for_each(|side| self.alone(side))?;
+        let has_violation = self.has_violation();
+        let Built::Custom(stage) = &mut self.built else { return Ok(None) };
+        if stage.review()? == Review::StartAgain {
+            return Ok(Some(Schedule::Alternate(Reason::Reinstalled)));
+        }
+        let Schedule::Rehearsal(footprints) = &self.schedule else { return Ok(None) };
+        if stage.is_watched() || has_violation {
+            return Ok(None);
+        }
+        let obstacle = footprints.as_deref().and_then(Obstacle::between).map(Reason::Obstacle);
+        let Some(reason) = obstacle.or_else(|| competition(self.last_pair())) else {
+            return Ok(Some(Schedule::AtOnce(Box::new(self.last_pair().map(Run::clone)))));
+        };
+        self.schedule = Schedule::Alternate(reason);
+        Ok(None)
+    }
+
+    fn last_pair(&self) -> [&Run; 2] {
+        self.runs.each_ref().map(|runs| &runs[runs.len() - 1])
+    }
+
+    fn command(&mut self, side: usize) -> anyhow::Result<Command> {
+        let number = self.runs[side].len();
+        match &mut self.built {
+            Built::Programs(programs) => {
+                let mut command = Command::new(&programs[side]);
+                command.arg("run").arg(&self.plan.file).args(self.plan.options(number));
+                Ok(command)
+            }
+            Built::Custom(stage) => stage.command(side, self.interrupts),
+        }
+    }
+
+    fn alone(&mut self, side: usize) -> anyhow::Result<()> {
+        let command = vec![(self.command(side)?, Stdio::null(), self.out.join(SIDES[side]))];
+        let recording = || record(command, self.interrupts);
+        let recorded = self.disturbance.during(|| match &mut self.schedule {
+            Schedule::Rehearsal(Some(footprints)) => footprints[side].during(recording),
+            _ => recording(),
+        })?;
+        let (name, label, file) = (SIDES[side], &self.labels[side], self.plan.file.display());
+        let run = recorded.with_context(|| format!("the {name}, {label}, has recorded no run of {file}"))?;
+        if let Built::Custom(stage) = &mut self.built {
+            stage.end_run(side);
+        }
+        self.runs[side].push(Run::read(&run[0])?);
+        Ok(())
+    }
+
+    /// Runs both sides as a duet. Returns a reason if the runs have to alternate after all.
+    fn at_once(&mut self, order: [usize; 2]) -> anyhow::Result<Option<Reason>> {
+        let mut commands = Vec::new();
+        let links: [UnixStream; 2] = UnixStream::pair()?.into();
+        for (side, link) in order.into_iter().zip(links) {
+            let mut command = self.command(side)?;
+            command.arg(format!("--follows={}", side != order[0]));
+            commands.push((command, OwnedFd::from(link).into(), self.out.join(SIDES[side])));
+        }
+        // If the cause is not the other copy, the error returns when the runs alternate.
+        let Ok(runs) = self.disturbance.during(|| record(commands, self.interrupts))? else {
+            return Ok(Some(Reason::Failed));
+        };
+        for (side, run) in order.into_iter().zip(runs) {
             self.runs[side].push(Run::read(&run)?);
         }
-        if let Built::Custom(stage) = &mut self.built
-            && stage.review()? == Review::StartAgain
-        {
-            for run in self.runs.iter_mut().flat_map(std::mem::take) {
-                fs::remove_dir_all(&run.path)?;
-            }
-            return self.add_pair();
-        }
-        console::remark(format_args!("{}: pair {} is done", self.plan.name, number + 1));
-        Ok(())
+        let is_worse =
+            matches!(&self.schedule, Schedule::AtOnce(alone) if is_worse_together(alone, &self.runs));
+        let reason = competition(self.last_pair()).or(is_worse.then_some(Reason::WorseTogether));
+        Ok(reason.filter(|_| !self.has_violation()))
     }
 }
 
@@ -101,16 +175,25 @@ fn head_first(order: u64, number: usize) -> bool {
     random.random::<bool>() != (number % 2 == 1)
 }
 
-/// Has a command record a run in `out`. Returns the run directory, which is the only result that every release has.
-fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::Result<PathBuf> {
-    let finished = || run_folders(out).unwrap_or_default();
-    let before: BTreeSet<PathBuf> = finished().into_iter().collect();
-    fs::create_dir_all(out).with_context(|| out.display().to_string())?;
-    // In a group of its own, it does not get Ctrl-C.
-    command.arg("--output").arg(out).process_group(0);
-    let ended = interrupts.run(command);
+/// Has commands, each with its standard input, record a run in their folders at the same time. Returns the run directories,
+/// which are the only result that every release has, or why a command has recorded none.
+fn record(
+    commands: Vec<(Command, Stdio, PathBuf)>,
+    interrupts: &Interrupts,
+) -> anyhow::Result<Result<Vec<PathBuf>, ChildError>> {
+    let finished = |out: &Path| run_folders(out).unwrap_or_default();
+    let (mut children, mut outs, mut before) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for (mut command, input, out) in commands {
+        before.extend(finished(&out));
+        fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
+        // In a group of its own, it does not get Ctrl-C.
+        command.arg("--output").arg(&out).process_group(0);
+        children.push((command, input));
+        outs.push(out);
+    }
+    let ended = interrupts.run_all(children);
     if ended.is_err() {
-        let begun = fs::read_dir(out)?.flatten().map(|entry| entry.path());
+        let begun = outs.iter().flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path());
         begun.filter(|run| !before.contains(run)).for_each(|run| drop(fs::remove_dir_all(run)));
     }
     let exited = ended?;
@@ -118,13 +201,22 @@ fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::
         !loadgen_console::reminders::are_pending(),
         "a fault was not healed, so further runs would not be comparable"
     );
-    finished().into_iter().find(|run| !before.contains(run)).ok_or_else(|| exited.error().into())
+    let new = |out| finished(out).into_iter().find(|run| !before.contains(run));
+    Ok(outs.iter().zip(exited).map(|(out, exited)| new(out).ok_or_else(|| exited.error())).collect())
 }
 
-/// Records one run of a system that is already built. It is what [`Stage::command`] starts.
-pub(super) fn prepared_run(file: &Path, out: PathBuf) -> anyhow::Result<ExitCode> {
+/// Records one run of a system that is already built. It is what [`Stage::command`] starts. With `follows`, the run is part of
+/// a duet, and its standard input leads to the other part.
+pub(super) fn prepared_run(file: &Path, out: PathBuf, follows: Option<bool>) -> anyhow::Result<ExitCode> {
+    let duet = follows.map(|follows| {
+        let link = io::stdin().as_fd().try_clone_to_owned()?.into();
+        // The commands of the scenario must not inherit the link.
+        rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
+        io::Result::Ok(Arc::new(Duet { link, follows }))
+    });
+    let duet = duet.transpose()?;
     // Reading a source for its copy would look as if the system ran it.
-    let record = |options| child::record(loadgen_run::RunOptions { copies_sources: false, ..options }, None);
+    let record = |options| child::record(RunOptions { copies_sources: false, duet, ..options }, None);
     child::reply(child::options(file, out, true).and_then(record).map(drop))
 }
 

@@ -11,6 +11,7 @@ use super::{
     machine::{self, Disturbance},
     plan::RepeatedScenario,
     same,
+    schedule::{Reason, Schedule},
     series::{Built, Series},
     source::{Source, Versions},
     stage::Stage,
@@ -85,7 +86,13 @@ impl<'a> Session<'a> {
                 }
             }
         };
+        let schedule = match &built {
+            _ if self.args.alternate => Schedule::Alternate(Reason::Asked),
+            Built::Programs(_) => Schedule::Alternate(Reason::Veil),
+            Built::Custom(stage) => stage.schedule(),
+        };
         Ok(Series {
+            schedule,
             plan,
             built,
             labels: &versions.labels,

@@ -9,6 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_console as console;
+use loadgen_run::duet::Obstacle;
 use loadgen_scenario::{Scenario, UserSystem, node};
 use tempfile::TempDir;
 use toml::Value;
@@ -18,6 +19,7 @@ use super::{
     evidence::{self, Evidence, Gap, Reads, WATCHED_RUNS},
     git::{self, Repository},
     plan::RepeatedScenario,
+    schedule::{Reason, Schedule},
     source::{Source, Versions},
     trees::Trees,
     watch::Watch,
@@ -221,6 +223,30 @@ impl Stage {
         }
     }
 
+    /// Whether further runs have to show that each side runs its own code.
+    pub(super) fn is_watched(&self) -> bool {
+        self.evidence.is_some()
+    }
+
+    /// How the first pair is run.
+    pub(super) fn schedule(&self) -> Schedule {
+        let reasons = [
+            self.scenarios.iter().find_map(Obstacle::of).map(Reason::Obstacle),
+            self.installed.map(|_| Reason::Reinstalled),
+            (!self.scenarios[0].faults.is_empty() || self.scenarios[0].chaos.is_some())
+                .then_some(Reason::Faults),
+        ];
+        let has_processes =
+            self.scenarios.iter().any(|side| side.cluster.source() == Some(&node::Source::Commands));
+        let reason = reasons.into_iter().flatten().next();
+        reason.map_or_else(|| Schedule::Rehearsal(has_processes.then(Box::default)), Schedule::Alternate)
+    }
+
+    /// The folder that has the checkouts.
+    pub(super) fn folder(&self) -> PathBuf {
+        self.scratch.path().canonicalize().unwrap_or_else(|_| self.scratch.path().to_owned())
+    }
+
     /// Judges after a pair of runs whether each side ran its own code. It is an error if one did not.
     pub(super) fn review(&mut self) -> anyhow::Result<Review> {
         if let Some(sides) = &mut self.evidence
@@ -239,7 +265,10 @@ impl Stage {
         // Docker's cache goes by content, so it is right even if a build reads nothing.
         let is_reinstalled =
             self.installed.is_some() && self.system(0)?.node.source == node::Source::Commands;
-        let complete = self.evidence.take_if(|sides| sides[0].runs.len() == WATCHED_RUNS);
+        // Only a gap needs a second look.
+        let complete = self.evidence.take_if(|sides| {
+            sides[0].runs.len() == WATCHED_RUNS || evidence::gap(sides, is_reinstalled).is_none()
+        });
         match complete.and_then(|sides| evidence::gap(&sides, is_reinstalled)) {
             Some(gap @ Gap::Foreign { .. }) if !self.allow_same => anyhow::bail!("{gap}; {IF_INTENDED}"),
             Some(gap @ Gap::Unchanged) => {

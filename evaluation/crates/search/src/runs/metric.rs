@@ -227,7 +227,23 @@ impl Metric {
     pub(crate) fn worsening(&self, base: f64, head: f64) -> f64 {
         // 0 has no logarithm, so it counts as a very small value.
         let (base, head) = (base.max(1e-9).ln(), head.max(1e-9).ln());
-        if matches!(self, Self::Goodput | Self::Answered) { base - head } else { head - base }
+        self.direction() * (head - base)
+    }
+
+    /// 1 if a higher value is worse, and -1 if a lower one is.
+    fn direction(&self) -> f64 {
+        if matches!(self, Self::Goodput | Self::Answered) { -1.0 } else { 1.0 }
+    }
+
+    /// A [`worsening`](Self::worsening) as a share of the base's value: 0.3 if a latency rises by 30 %, or throughput falls by 30 %.
+    pub(crate) fn share_of(&self, worsening: f64) -> f64 {
+        // Adding 0 removes the sign of a negative zero.
+        self.direction() * (self.direction() * worsening).exp_m1() + 0.0
+    }
+
+    /// The inverse of [`share_of`](Self::share_of).
+    pub(crate) fn worsening_by(&self, share: f64) -> f64 {
+        self.direction() * (self.direction() * share).max(-1.0).ln_1p()
     }
 
     /// A value with its unit.

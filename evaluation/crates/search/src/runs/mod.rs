@@ -1,6 +1,7 @@
 //! The table of runs, from which experiments, the gate, overlays and `history` take their figures. A [`Run`] is a row, and a
 //! [`Metric`] a column.
 
+mod demand;
 pub(crate) mod facts;
 mod folders;
 mod metric;
@@ -19,18 +20,23 @@ use evaluation_analysis::{
     verdict::Verdict,
 };
 use evaluation_report::words;
-use loadgen_record::{read::RunDirectory, statistics::Distribution};
+use loadgen_record::{
+    read::RunDirectory,
+    statistics::{Distribution, Latencies, LatencyRecorder, Precision},
+};
 use loadgen_scenario::{Driver, Implied};
 
 use self::facts::Facts;
-pub use self::{
-    folders::SetError,
-    metric::{Metric, Quantile, Time},
-};
 pub(crate) use self::{
+    demand::Demand,
     folders::{identify, read_set, run_folders, unfinished},
     metric::{MIN_LIMIT, SHORTEST_MS},
     profile::Profile,
+    values::MIN_CUSTOM_ANSWERS,
+};
+pub use self::{
+    folders::SetError,
+    metric::{Metric, Quantile, Time},
 };
 
 /// The labels and the figures of one run.
@@ -56,6 +62,9 @@ pub struct Run {
     pub(crate) values: BTreeMap<Metric, f64>,
     /// The times of its faults, by type. None of these is empty.
     pub(crate) times: BTreeMap<(Time, String), Distribution>,
+    /// Its latencies after the warm-up, from which the tail of several runs is taken.
+    pub(crate) latencies: Latencies,
+    pub(crate) demand: Demand,
     /// How many leaders were elected during the load.
     pub(crate) elections: u64,
     /// Checks that found a violation, in words.
@@ -94,7 +103,11 @@ impl Run {
         let changed = words::original_verdict(run)
             .filter(|_| has_changed)
             .map(|then| format!("{}: {then}", manifest.name));
+        let latencies = assessment.load.all.due.latencies.counts();
+        let latencies = latencies.flat_map(|(ns, count)| std::iter::repeat_n(ns, count));
         Self {
+            latencies: LatencyRecorder::collect(Precision::ThreeDigits, latencies),
+            demand: Demand::of(run, assessment, &values),
             path: path.to_owned(),
             name: manifest.name.clone(),
             scenario: manifest.scenario.clone(),
@@ -210,6 +223,8 @@ impl Run {
             verdict: Verdict::Pass,
             values: values.iter().cloned().collect(),
             times: BTreeMap::new(),
+            latencies: Latencies::default(),
+            demand: Demand::default(),
             elections: 0,
             violations: Vec::new(),
             blind: BTreeSet::new(),

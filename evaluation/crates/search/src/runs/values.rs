@@ -14,7 +14,7 @@ use super::Metric;
 /// The median of an operation is compared if this many were answered.
 pub(super) const MIN_ANSWERS: usize = 100;
 /// The same for a custom system, whose runs may be short. The spread between runs shows how exact it is.
-const MIN_CUSTOM_ANSWERS: usize = 10;
+pub(crate) const MIN_CUSTOM_ANSWERS: usize = 10;
 /// The interval at which nodes are sampled, s.
 const SAMPLE_S: f64 = 1.0;
 

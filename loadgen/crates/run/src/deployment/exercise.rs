@@ -38,8 +38,12 @@ impl Deployment {
         let ids = system.ids().await;
         let mut manifest = manifest::unfinished(options, folder, run.began, system.users(&scenario.load));
         manifest::add_nodes(&mut manifest, system.nodes(), &ids);
+        let ready = match &options.duet {
+            Some(duet) => duet.meet(&scenario.load).await.map_err(RunError::OtherCopy)?,
+            None => Instant::now(),
+        };
         // From here to the end of the load, this task must not wait for the disk, which may stall for longer than `start_delay`.
-        let start = Instant::now() + start_delay();
+        let start = ready + start_delay();
         let mut observer = system.observe(start)?;
         if let Some(cluster) = &cluster {
             observer.sample_usage(cluster, &scenario.pass.limits, start);

@@ -31,7 +31,10 @@ fn a_metric_that_one_run_lacks_is_compared_in_the_other_pairs() {
     let mut pairs =
         pairs(24, |_, is_head| vec![(SEAL, if is_head { 6.0 } else { 4.0 }), (Metric::Memory, 9.0)]);
     pairs[3][0].values.remove(&SEAL);
-    assert_eq!(decided(&pairs).reasons, ["seal.p50 is worse by +50.0 to +50.0 %"]);
+    assert_eq!(
+        decided(&pairs).reasons,
+        ["seal.p50 is worse by +50.0 % (+50.0 to +50.0 %); the limit is 5 %"]
+    );
     pairs.iter_mut().for_each(|pair| pair[1].values.retain(|metric, _| *metric != SEAL));
     assert_eq!(decided(&pairs).reasons, ["seal.p50 is missing in runs of the head"]);
 }

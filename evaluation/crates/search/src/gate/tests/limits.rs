@@ -11,7 +11,45 @@ fn a_version_that_answers_less_regresses_however_fast_it_is() {
     });
     let decision = decided(&pairs);
     assert_eq!(decision.verdict, Verdict::Fail);
-    assert_eq!(decision.reasons, ["success_rate is worse by +4.2 to +4.2 %"]);
+    assert_eq!(decision.reasons, ["success_rate is worse by +4.0 % (+4.0 to +4.0 %); the limit is 0.5 %"]);
+}
+
+#[test]
+fn a_loss_is_a_share_of_the_base_and_the_metric_furthest_beyond_its_limit_leads() {
+    let with = |throughput: f64, seal: f64| {
+        let head = [(Metric::Goodput, throughput), (SEAL, seal)];
+        decided(&pairs(12, |_, is_head| {
+            head.iter()
+                .map(|(metric, value)| (metric.clone(), if is_head { *value } else { 100.0 }))
+                .collect()
+        }))
+    };
+    let loss = "throughput is worse by +30.0 % (+30.0 to +30.0 %); the limit is 5 %";
+    assert_eq!(with(70.0, 110.0).reasons[0], loss);
+    assert_eq!(with(70.0, 300.0).reasons[1], loss);
+    let json: serde_json::Value = serde_json::from_str(&show::json(&[with(70.0, 100.0)])).unwrap();
+    assert!((json["scenarios"][0]["metrics"][0]["worse"].as_f64().unwrap() - 0.3).abs() < 1e-9);
+    // The limit is a share of the base too.
+    assert_eq!(
+        [95.1, 94.9].map(|throughput| with(throughput, 100.0).verdict),
+        [Verdict::Pass, Verdict::Fail]
+    );
+}
+
+#[test]
+fn only_noise_lets_an_inconclusive_comparison_through() {
+    let noisy =
+        decided(&pairs(12, |run, is_head| vec![(SEAL, if is_head { [0.7, 1.4][run / 2 % 2] } else { 1.0 })]));
+    assert_eq!((noisy.verdict, noisy.can_pass), (Verdict::Inconclusive, true));
+    let mut few_kills = pairs(12, |_, _| vec![(SEAL, 4.0)]);
+    few_kills.iter_mut().flatten().for_each(|run| run.set_kills([9.0]));
+    for pairs in [&few_kills[..], &pairs(3, |_, _| vec![(SEAL, 4.0)])] {
+        let decision = decided(pairs);
+        assert_eq!((decision.verdict, decision.can_pass), (Verdict::Inconclusive, false));
+        assert!(
+            show::render(&[decision], Format::Terminal).starts_with("steady: inconclusive and cannot pass")
+        );
+    }
 }
 
 #[test]

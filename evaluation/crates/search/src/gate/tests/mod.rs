@@ -1,6 +1,7 @@
 mod blind;
 mod circumstances;
 mod coarse;
+mod early;
 mod left_out;
 mod limits;
 
@@ -44,10 +45,14 @@ fn decided(pairs: &[[Run; 2]]) -> Decision {
     decide_while(pairs, None).unwrap()
 }
 
-/// Decides as `regress` does: half way, and at the end.
+/// Decides as `regress` does: after each pair, until the result is clear.
 fn regress(pairs: &[[Run; 2]]) -> Decision {
-    let early = decided(&pairs[..pairs.len() / 2]);
-    if early.verdict == Verdict::Inconclusive { decided(pairs) } else { early }
+    let mut looks = (1..=pairs.len()).map(|count| {
+        let rule =
+            Rule { limits: &Limits::default(), looks: Looks::after(count, pairs.len(), 1), varied: &[] };
+        decide("steady", &sides(&pairs[..count]), rule, None).unwrap()
+    });
+    looks.find(|decision| decision.is_clear || decision.pairs == pairs.len()).unwrap()
 }
 
 /// Twenty-four pairs of a machine as they are: runs differ by 3 %, it becomes slower by 15 % meanwhile, and something
@@ -113,7 +118,8 @@ fn an_outage_that_lasts_half_as_long_again_is_found_and_chance_is_not() {
     let decision = decided(&kills(&mut noise, 1.5));
     let row = decision.rows.iter().find(|row| row.metric == Metric::outages("kill")[0]).unwrap();
     assert_eq!((decision.verdict, row.finding), (Verdict::Fail, Finding::Regressed), "{row:?}");
-    assert!(decision.reasons[0].starts_with("kill.downtime.p50 is worse by +"), "{:?}", decision.reasons);
+    assert!(decision.reasons.contains(&row.sentence()), "{:?}", decision.reasons);
+    assert!(row.sentence().starts_with("kill.downtime.p50 is worse by +"), "{row:?}");
     let few = decided(&kills(&mut noise, 1.0)[..4]);
     assert!(few.reasons.iter().any(|why| why.contains("outages are not compared")), "{:?}", few.reasons);
 }
@@ -187,11 +193,14 @@ fn a_count_that_is_the_same_in_all_runs_may_not_rise_at_all() {
     assert_eq!(decided(&entries(0.0, 0.0)).verdict, Verdict::Pass);
     let decision = decided(&entries(0.01, 0.0));
     assert_eq!((decision.verdict, decision.rows[0].limit), (Verdict::Fail, 0.0), "{:?}", decision.reasons);
-    assert_eq!(decided(&entries(0.0003, 0.0)).reasons, ["entries is worse by +0.02 to +0.02 %"]);
+    assert_eq!(
+        decided(&entries(0.0003, 0.0)).reasons,
+        ["entries is worse by +0.02 % (+0.02 to +0.02 %); the limit is 0 %"]
+    );
     let mut row = decided(&entries(0.0, 0.0)).rows.remove(0);
-    assert_eq!(row.interval(), "+0.0 to +0.0 %");
-    (row.worse.low, row.worse.high) = (0.0002, 0.0008);
-    assert_eq!(row.interval(), "+0.02 to +0.08 %");
+    assert_eq!(row.change(), "+0.0 % (+0.0 to +0.0 %)");
+    (row.worse.low, row.worse.value, row.worse.high) = (0.0002, 0.0005, 0.0008);
+    assert_eq!(row.change(), "+0.05 % (+0.02 to +0.08 %)");
     let decision = decided(&entries(0.01, 0.001));
     assert_eq!((decision.verdict, decision.rows[0].limit), (Verdict::Pass, 0.05), "{:?}", decision.reasons);
 }
@@ -258,12 +267,12 @@ fn a_decision_is_told_in_every_format() {
     let decisions = [decided(&pairs(12, |_, is_head| vec![(SEAL, if is_head { 5.0 } else { 4.0 })]))];
     let text = show::render(&decisions, Format::Terminal);
     assert!(
-        text.starts_with("steady: regressed, after 12 pairs: seal.p50 is worse by +25.0 to +25.0 %\n"),
+        text.starts_with("steady: regressed, after 12 pairs: seal.p50 is worse by +25.0 % (+25.0 to +25.0 %); the limit is 5 %\n"),
         "{text}"
     );
     let markdown = show::render(&decisions, Format::Markdown);
     assert!(
-        markdown.contains("| seal.p50 | 4.0 ms | 5.0 ms | +25.0 to +25.0 % | 5 % | regressed |"),
+        markdown.contains("| seal.p50 | 4.0 ms | 5.0 ms | +25.0 % (+25.0 to +25.0 %) | 5 % | regressed |"),
         "{markdown}"
     );
     let json: serde_json::Value = serde_json::from_str(&show::json(&decisions)).unwrap();
