@@ -58,8 +58,9 @@ jobs:
           code=0
           cargo run --release -p evaluation -- regress --base "$base" --head HEAD --junit regression.xml \
             loadgen/scenarios/regression.toml || code=$?
-          # 3 is inconclusive: an annotation says so, and the pull request is not blocked.
+          # 3 is inconclusive. If that is only because of noise, the pull request is not blocked.
           [ "$code" -eq 3 ] || exit "$code"
+          jq --exit-status 'all(.scenarios[]; .can_pass)' reports/regress-*/regression.json
       - name: Show the result
         if: ${{ !cancelled() }}
         run: find . -maxdepth 3 -path './reports/regress-*/regression.md' -exec cat {} + >> "$GITHUB_STEP_SUMMARY"

@@ -14,6 +14,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: .ci/release
+        # `init github-workflow` names the action of this repository.
+        env: { VEIL_REPOSITORY: "${{ github.repository }}" }
       - run: gh release create "$GITHUB_REF_NAME" --generate-notes || gh release view "$GITHUB_REF_NAME"
         env: { GH_TOKEN: "${{ github.token }}" }
       - run: gh release upload "$GITHUB_REF_NAME" target/package/*.tar.gz target/package/*.tar.gz.sha256

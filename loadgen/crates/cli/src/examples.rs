@@ -83,7 +83,7 @@ pub fn init(InitArgs { name, folder, scenario, origin, workflow }: &InitArgs) ->
     if name.eq_ignore_ascii_case(workflow::NAME) {
         return workflow.write(folder.as_deref(), scenario.as_deref());
     }
-    ensure!(workflow.is_empty(), "--tarball and --sha256 are only for {}", workflow::NAME);
+    ensure!(workflow.is_empty(), "--action, --tarball and --sha256 are only for {}", workflow::NAME);
     if name.eq_ignore_ascii_case(compose::NAME) {
         return compose::write(folder.as_deref(), scenario.as_deref());
     }

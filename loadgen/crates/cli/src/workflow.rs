@@ -1,4 +1,4 @@
-//! `init github-workflow`: writes a workflow that runs `evaluation regress` for each pull request.
+//! `init github-workflow`: writes a workflow that runs Veil's action for each pull request.
 
 use std::{env, fs, path::Path};
 
@@ -13,12 +13,17 @@ pub(super) const NAME: &str = "github-workflow";
 const FILE: &str = ".github/workflows/performance.yml";
 const TEMPLATE: &str = include_str!("workflow.yml");
 const HEADING: &str = "For github-workflow";
+/// Veil's repository on GitHub, which only a release knows.
+const REPOSITORY: Option<&str> = option_env!("VEIL_REPOSITORY");
 
 /// Where a workflow gets Veil.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct WorkflowArgs {
-    /// Where the job finds Veil's release tarball: a URL, or a path from the top of the repository. Without it, the workflow
-    /// reads the repository variables VEIL_TARBALL and VEIL_SHA256.
+    /// Veil's action on GitHub. The default is that of this release; a build from source leaves the owner to you.
+    #[arg(long, value_name = "OWNER/REPOSITORY@REF", help_heading = HEADING)]
+    action: Option<String>,
+    /// Where the job finds Veil's release tarball: a URL, or a path from the top of the repository. The default is that
+    /// of the action's release, or else a build from source.
     #[arg(long, value_name = "URL|FILE", requires = "sha256", help_heading = HEADING)]
     tarball: Option<String>,
     /// The SHA-256 checksum that the tarball must have.
@@ -78,7 +83,7 @@ impl Needs {
 
 impl WorkflowArgs {
     pub(super) fn is_empty(&self) -> bool {
-        self.tarball.is_none()
+        self.tarball.is_none() && self.action.is_none()
     }
 
     /// Writes the workflow into a repository, by default the current one, unless that would replace a file.
@@ -109,29 +114,27 @@ impl WorkflowArgs {
             .and_then(|()| super::create(&path, &text))
             .with_context(|| format!("{}: cannot be created", path.display()))?;
         console::print(&format!("{}\n", path.display()))?;
-        console::remark(match self.tarball {
-            Some(_) => "next: commit it with the scenario",
+        console::remark(match self.action.as_deref().or(REPOSITORY) {
+            Some(_) => "next: name the service's folders in `paths`, and commit it with the scenario",
             None => {
-                "next: commit it with the scenario, and set the repository variables VEIL_TARBALL and VEIL_SHA256"
+                "next: replace OWNER by the owner of Veil's repository, name the service's folders in `paths`, and commit it with the scenario"
             }
         });
         Ok(())
     }
 
     fn render(&self, scenario: &str, needs: Needs) -> anyhow::Result<String> {
-        let mut text = needs.template();
-        for (name, value) in [
-            ("SCENARIO", Some(scenario)),
-            ("SHA256", self.sha256.as_deref()),
-            ("TARBALL", self.tarball.as_deref()),
-        ] {
-            let value = match value {
-                Some(value) if value.contains("${{") => anyhow::bail!("{value}: GitHub would evaluate ${{{{"),
-                // A string of JSON is one of YAML.
-                Some(value) => serde_json::to_string(value)?,
-                None => format!("${{{{ vars.VEIL_{name} }}}}"),
-            };
-            text = text.replacen(&format!("@{name}@"), &value, 1);
+        let quoted = |value: &str| {
+            ensure!(!value.contains("${{"), "{value}: GitHub would evaluate ${{{{");
+            // A string of JSON is one of YAML.
+            Ok(serde_json::to_string(value)?)
+        };
+        let released = format!("{}@v{}", REPOSITORY.unwrap_or("OWNER/veil"), env!("CARGO_PKG_VERSION"));
+        let text = needs.template().replacen("@SCENARIO@", &quoted(scenario)?, 1);
+        let mut text = text.replacen("@ACTION@", &quoted(self.action.as_ref().unwrap_or(&released))?, 1);
+        if let Some((tarball, sha256)) = self.tarball.as_ref().zip(self.sha256.as_ref()) {
+            text +=
+                &format!("          tarball: {}\n          sha256: {}\n", quoted(tarball)?, quoted(sha256)?);
         }
         Ok(text)
     }
@@ -152,11 +155,11 @@ mod tests {
             (process, "matrix.node.network = ['shared', 'isolated']", Some("userns=0")),
             (process, cut, Some("fuse3")),
             (compose, "", None),
-            (compose, cut, Some("sudo --preserve-env")),
+            (compose, cut, Some("sudo: true")),
         ] {
             let text = format!("version = 1\nclient.http.home.request = 'GET /'\n{node}\n{more}");
             let workflow = Needs::of(ScenarioText::generated("s", text)).unwrap().template();
-            for step in ["userns=0", "fuse3", "sudo --preserve-env", "\n@"] {
+            for step in ["userns=0", "fuse3", "sudo: true", "\n@"] {
                 assert_eq!(workflow.contains(step), expected == Some(step), "{more}: {workflow}");
             }
         }
