@@ -31,6 +31,7 @@ runs:
       env:
         SCENARIO: ${{ inputs.scenario }}
         PATHS: ${{ inputs.paths }}
+        JOB: ${{ github.job }}-${{ strategy.job-index }}
         BASE: ${{ inputs.base }}
         SHA256: ${{ inputs.sha256 }}
     - id: cache

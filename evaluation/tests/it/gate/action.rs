@@ -139,6 +139,11 @@ fn a_comparison_that_cannot_pass_blocks_the_merge_and_has_one_comment() {
 fn only_noise_and_changes_outside_the_paths_pass_without_holding() {
     let Some(mut job) = Job::new() else { return };
     assert_eq!(job.step("plan", &[("PATHS", "service.py perf")]).status.code(), Some(2));
+    let event = fs::read_to_string(job.project.path("event.json")).unwrap();
+    fs::write(job.project.path("event.json"), r#"{ "pull_request": { "head": { "sha": "another" } } }"#)
+        .unwrap();
+    assert_eq!(job.step("plan", &[("BASE", "")]).status.code(), Some(2), "HEAD is not this pull request");
+    fs::write(job.project.path("event.json"), event).unwrap();
     job.succeeds("plan", &[("PATHS", "perf/build.sh")]);
     assert_eq!(job.outputs["SKIPPED"], "true");
     job.succeeds("post", &[]);

@@ -63,3 +63,23 @@ fn copies_that_call_one_server_alternate() {
     let result = with_line(&Project::new(), &line);
     assert_eq!(result["notes"][0], format!("base and head ran alternately, because both use {address}"));
 }
+
+#[test]
+fn a_crash_that_only_the_other_copy_causes_is_no_regression() {
+    let project = Project::new();
+    // No sample shows a name in Linux's abstract namespace.
+    let hook = "import os, socket\nheld = socket.socket(socket.AF_UNIX)\ntry: held.bind('\\0' + __file__)\nexcept OSError: os._exit(1)";
+    fs::write(project.path("hook.py"), hook).unwrap();
+    let result = with_line(
+        &project,
+        &format!(
+            "sys.path.append('{}'); sys.seen = getattr(sys, 'seen', 0) + 1; sys.seen > 9 and __import__('hook')",
+            project.0.path().display()
+        ),
+    );
+    assert_eq!(result["verdict"], "inconclusive", "{result:#}");
+    assert_eq!(
+        result["notes"][0],
+        "base and head ran alternately, because a check failed while they ran beside each other"
+    );
+}

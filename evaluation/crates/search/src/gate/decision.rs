@@ -63,6 +63,18 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
+    /// After how many such pairs the p99 of each downtime can be compared whose median was.
+    pub(crate) fn pairs_for_tails(&self) -> usize {
+        let needs = self.rows.iter().filter_map(|row| {
+            let Metric::Faults(time, _, kind) = &row.metric else { return None };
+            let faults = |runs: &Vec<Run>| {
+                runs.iter().filter_map(|run| Some(run.times(*time, kind)?.count())).sum::<usize>()
+            };
+            Some((MIN_FAULTS[1] * self.pairs).div_ceil(self.runs.iter().map(faults).min()?))
+        });
+        needs.max().unwrap_or(0)
+    }
+
     /// Adds a reason why it cannot pass, which is not noise.
     pub(crate) fn block(&mut self, reason: String) {
         self.can_pass = false;
@@ -186,6 +198,10 @@ pub(crate) fn decide(
         if may_be_chance { &mut doubts } else { &mut blocks }.push(text);
     }
     notes.extend(too_rare(&rows, limits));
+    let downtimes =
+        whole.iter().flat_map(|(_, pair)| pair[0].outages()).flat_map(|(kind, _)| Metric::outages(kind));
+    let rare = BTreeSet::from_iter(downtimes.filter(|metric| rows.iter().all(|row| row.metric != *metric)));
+    notes.extend(rare.iter().map(|metric| format!("too few faults to compare {metric}")));
     if !in_turns {
         let why = "a slower machine would look like a slower program";
         blocks.push(format!("the runs of base and head were not interleaved: {why}"));
@@ -270,7 +286,10 @@ fn unseen(pairs: &[Pair<'_>], whole: &Whole<'_>, rows: &[Row], limits: &Limits) 
         unseen
             .push(format!("{} runs of the head are not complete, and {} of the base", broken[1], broken[0]));
     }
-    let is_unseen = |kind: &str| rows.iter().all(|row| !Metric::outages(kind).contains(&row.metric));
+    // A role that is rarely hit only gets a note.
+    let is_unseen = |kind: &str| {
+        rows.iter().all(|row| row.metric.of_any_role() != Metric::outages(kind)[0].of_any_role())
+    };
     if whole.iter().flat_map(|(_, pair)| pair[0].outages()).any(|(kind, _)| is_unseen(kind)) {
         let [faults, _] = MIN_FAULTS;
         unseen.push(format!(

@@ -250,9 +250,10 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         ),
     }
     anyhow::ensure!(!args.scenarios.is_empty(), "name a scenario to run");
-    let plans = RepeatedScenario::all(&args.scenarios, runner_args.driver, &runner_args.set)?;
+    let mut plans = RepeatedScenario::all(&args.scenarios, runner_args.driver, &runner_args.set)?;
     // Reject invalid input now, and not after an hour of runs.
     let limited = judging.limited(&plans.iter().map(RepeatedScenario::names).collect::<Vec<_>>())?;
+    plans.iter_mut().for_each(|plan| plan.limited.clone_from(&limited));
     let limits = plans.iter().map(|plan| {
         let usual = Path::new(calibration::USUAL);
         let pairs = runner_args.most_pairs(plan);
@@ -302,13 +303,17 @@ fn run_until_clear(
         let rule = Rule { looks: Looks::after(series.pairs(), most, rule.looks.scenarios), ..rule };
         let decision =
             decide(name, &series.runs, rule, disturbed.as_deref()).map_err(|found| incomparable(&found))?;
-        if decision.is_clear || series.pairs() >= most {
+        // The p99 of downtimes needs more faults than their median, and is worth waiting for if it can get them.
+        let awaits_tail = decision.verdict == Verdict::Pass
+            && (series.pairs() + 1..=most).contains(&decision.pairs_for_tails());
+        if (decision.is_clear && !awaits_tail) || series.pairs() >= most {
             break decision;
         }
     };
     decision.at_once = Some(matches!(series.schedule, Schedule::AtOnce(_)));
     decision.notes.insert(0, series.schedule.in_words());
     decision.versions = Some(series.labels.clone());
+    series.doubt().into_iter().for_each(|doubt| decision.block(doubt));
     if let Built::Custom(stage) = &mut series.built {
         decision.notes.append(&mut stage.notes);
         if let Some(doubt) = stage.doubt.take() {

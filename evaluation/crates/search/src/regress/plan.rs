@@ -16,7 +16,7 @@ use toml::{Table, Value};
 use crate::{
     gate::{MIN_FAULTS, MIN_RUNS},
     runs::{
-        MIN_CUSTOM_ANSWERS,
+        MIN_CUSTOM_ANSWERS, Metric,
         facts::{Facts, expected},
     },
 };
@@ -31,6 +31,8 @@ pub(super) struct RepeatedScenario {
     pub(super) name: String,
     /// The path of the scenario file.
     pub(super) file: PathBuf,
+    /// The names of the metrics to which the user has given a limit.
+    pub(super) limited: Vec<String>,
     /// Replaces the driver in the file.
     driver: Option<Driver>,
     text: ScenarioText,
@@ -61,7 +63,15 @@ impl RepeatedScenario {
         anyhow::ensure!(file.is_file(), "{}: there is no such scenario", file.display());
         let text = ScenarioText::open(file)?;
         let scenario = read(&text, driver, set.iter().map(|(key, value)| (key, value)))?.settle()?;
-        Ok(Self { name, file: file.to_owned(), driver, text, set: set.to_vec(), scenario })
+        Ok(Self {
+            name,
+            file: file.to_owned(),
+            limited: Vec::new(),
+            driver,
+            text,
+            set: set.to_vec(),
+            scenario,
+        })
     }
 
     /// The scenario, with the value that one side has for a key.
@@ -95,32 +105,35 @@ impl RepeatedScenario {
         expected(&self.scenario, &describe_machine())
     }
 
-    /// The pairs that it takes to compare the downtime of each type of fault; 0 without faults.
-    fn pairs_for_faults(&self) -> usize {
+    /// The pairs and the faults that it takes to compare the downtime of the rarest type of fault; 0 without faults.
+    fn pairs_for_faults(&self) -> (usize, usize) {
         let mut counts = BTreeMap::<_, usize>::new();
         self.scenario.faults.iter().for_each(|fault| *counts.entry(fault.kind.name()).or_default() += 1);
-        counts.values().map(|count| MIN_FAULTS[0].div_ceil(*count).max(MIN_RUNS)).max().unwrap_or(0)
+        let needs = counts.into_iter().map(|(kind, count)| {
+            let has_tail = self.limited.contains(&Metric::outages(kind)[1].to_string());
+            let faults = MIN_FAULTS[usize::from(has_tail)];
+            (faults.div_ceil(count).max(MIN_RUNS), faults)
+        });
+        needs.max().unwrap_or_default()
     }
 
     /// The most pairs that are run, if the user has `asked` for this many.
     pub(super) fn most_pairs(&self, asked: Option<usize>) -> usize {
-        // Each role needs its own faults, and the leader gets the fewest.
-        let faults = &self.scenario.faults;
-        let targets = BTreeSet::from_iter(faults.iter().map(|fault| format!("{:?}", fault.target))).len();
-        let is_random = faults.iter().any(|fault| fault.target == Target::Random);
-        let roles = if is_random { self.scenario.cluster.size() as usize } else { targets.min(2) };
-        asked.unwrap_or_else(|| USUAL_PAIRS.max(roles * self.pairs_for_faults()))
+        // Leaders and followers are not pooled, and one of the two roles gets at least half of the faults.
+        let hits_only = |role: &Target| self.scenario.faults.iter().all(|fault| fault.target == *role);
+        let has_one_role =
+            !self.scenario.cluster.names_leader() || [Target::Leader, Target::Follower].iter().any(hits_only);
+        asked.unwrap_or_else(|| USUAL_PAIRS.max(self.pairs_for_faults().0 * if has_one_role { 1 } else { 2 }))
     }
 
     /// Why a comparison with at most this many pairs cannot pass, if that is known before it starts.
     pub(super) fn cannot_pass(&self, pairs: usize) -> Option<String> {
-        let (load, for_faults) = (&self.scenario.load, self.pairs_for_faults());
+        let (load, (for_faults, faults)) = (&self.scenario.load, self.pairs_for_faults());
         let arrivals: f64 =
             load.stages.iter().filter(|stage| !stage.warmup).map(|stage| stage.operations()).sum();
-        let requests = arrivals * load.requests_per_arrival();
+        let requests = arrivals * load.mix.keys().map(|kind| load.share(*kind)).fold(0.0, f64::max);
         let advice = |needed: usize| format!("Leave out --at-most, or raise it to {}", needed.div_ceil(2));
         if pairs < for_faults {
-            let faults = MIN_FAULTS[0];
             Some(format!(
                 "comparing downtime takes {faults} faults of each type, and so {for_faults} pairs. {}",
                 advice(for_faults)
@@ -129,7 +142,7 @@ impl RepeatedScenario {
             Some(format!("a decision takes {MIN_PAIRS} pairs. {}", advice(MIN_PAIRS)))
         } else {
             (load.arrival != Arrival::Closed && requests < MIN_CUSTOM_ANSWERS as f64).then(|| {
-                format!("comparing latency takes {MIN_CUSTOM_ANSWERS} requests in a run. Raise the rate or the duration")
+                format!("comparing latency takes {MIN_CUSTOM_ANSWERS} requests of one type in a run. Raise the rate or the duration")
             })
         }
     }
@@ -198,11 +211,15 @@ mod tests {
             .unwrap();
             RepeatedScenario::all(&[file], None, &[]).unwrap().remove(0)
         };
-        let one_kill = plan(100, "fault = [{ at = '1s', do = 'kill', target = 'leader' }]");
+        let mut one_kill = plan(100, "fault = [{ at = '1s', do = 'kill', target = 'leader' }]");
         assert_eq!([None, Some(20)].map(|asked| one_kill.most_pairs(asked)), [50, 20]);
         assert!(one_kill.cannot_pass(20).unwrap().ends_with("raise it to 25"));
         assert_eq!((one_kill.cannot_pass(50), plan(100, "").cannot_pass(6)), (None, None));
         assert_eq!(plan(100, "").most_pairs(None), 24);
+        assert_eq!(plan(100, "fault = [{ at = '1s', do = 'kill', target = 'n1' }]").most_pairs(None), 100);
+        one_kill.limited.push("kill.downtime.p99".to_owned());
+        assert_eq!(one_kill.most_pairs(None), 100);
+        assert!(plan(8, "").cannot_pass(24).is_some(), "16 requests are of several types");
         assert!(plan(100, "").cannot_pass(4).is_some() && plan(2, "").cannot_pass(24).is_some());
     }
 

@@ -41,6 +41,9 @@ pub(super) enum Reason {
     WorseTogether,
     #[error("they did not run beside each other")]
     Failed,
+    /// It has the violations of the head.
+    #[error("a check failed while they ran beside each other")]
+    Violation(Vec<String>),
     #[error("--alternate was given")]
     Asked,
 }

@@ -74,19 +74,30 @@ impl Series<'_> {
             } else {
                 console::remark(format_args!("{}: starting again; {}", self.plan.name, schedule.in_words()));
             }
-            (self.schedule, self.runs) = (schedule, Default::default());
             for side in SIDES {
                 let folder = self.out.join(side);
-                fs::remove_dir_all(&folder).with_context(|| folder.display().to_string())?;
+                let cleared = match schedule {
+                    Schedule::Alternate(Reason::Violation(_)) => {
+                        fs::rename(&folder, self.out.join(format!("{side}-at-once")))
+                    }
+                    _ => fs::remove_dir_all(&folder),
+                };
+                cleared.with_context(|| folder.display().to_string())?;
             }
+            (self.schedule, self.runs) = (schedule, Default::default());
         }
         console::remark(format_args!("{}: pair {} is done", self.plan.name, self.pairs()));
         Ok(())
     }
 
-    /// Whether a check has failed in the latest run of the head.
-    fn has_violation(&self) -> bool {
-        self.runs[1].last().is_some_and(|run| !run.violations.is_empty())
+    /// Why the comparison cannot pass, apart from its runs.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let Schedule::Alternate(Reason::Violation(violations)) = &self.schedule else { return None };
+        let (found, runs) = (violations.first()?, self.out.join("head-at-once"));
+        Some(format!(
+            "a check of the head failed while it ran beside the base: {found}; see {}. If the copies disturb each other, add --alternate",
+            runs.display()
+        ))
     }
 
     /// Runs a pair. Returns another schedule if the series has to start again with that.
@@ -96,7 +107,7 @@ impl Series<'_> {
             return Ok(self.at_once(order)?.map(Schedule::Alternate));
         }
         order.into_iter().try_for_each(|side| self.alone(side))?;
-        let has_violation = self.has_violation();
+        let has_violation = !self.last_pair()[1].violations.is_empty();
         let Built::Custom(stage) = &mut self.built else { return Ok(None) };
         if stage.review()? == Review::StartAgain {
             return Ok(Some(Schedule::Alternate(Reason::Reinstalled)));
@@ -163,8 +174,14 @@ impl Series<'_> {
         }
         let is_worse =
             matches!(&self.schedule, Schedule::AtOnce(alone) if is_worse_together(alone, &self.runs));
-        let reason = competition(self.last_pair()).or(is_worse.then_some(Reason::WorseTogether));
-        Ok(reason.filter(|_| !self.has_violation()))
+        // The copies may share something that the rehearsal has missed.
+        let pair @ [_, head] = self.last_pair();
+        let violation = pair
+            .iter()
+            .any(|run| !run.violations.is_empty())
+            .then(|| Reason::Violation(head.violations.clone()));
+        let failure = pair.iter().any(|run| run.interrupted.is_some()).then_some(Reason::Failed);
+        Ok(violation.or(failure).or_else(|| competition(pair)).or(is_worse.then_some(Reason::WorseTogether)))
     }
 }
 

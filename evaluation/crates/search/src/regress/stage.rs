@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_console as console;
-use loadgen_run::duet::Obstacle;
+use loadgen_run::duet::{Footprint, Obstacle};
 use loadgen_scenario::{Scenario, UserSystem, node};
 use tempfile::TempDir;
 use toml::Value;
@@ -50,6 +50,8 @@ pub(super) struct Stage {
     allow_same: bool,
     /// The root of each side that is a commit. Other folders are the user's, and are not changed.
     checkouts: [Option<PathBuf>; 2],
+    /// The root of each side that is a commit or a folder.
+    tops: [Option<PathBuf>; 2],
     /// `None` if the sides do not differ in files.
     trees: Option<Trees>,
     /// What each side has read, until that is judged.
@@ -89,6 +91,7 @@ impl Stage {
             doubt: None,
             allow_same: versions.allow_same,
             checkouts: [None, None],
+            tops: [None, None],
             trees: None,
             evidence: None,
             watch: None,
@@ -100,10 +103,15 @@ impl Stage {
                 let checked_out = stage.check_out(side, repository, commit);
                 checked_out.with_context(|| format!("{} cannot be checked out", stage.title(side)))?;
             }
+            stage.tops[side] = if let Source::Folder(top) = source {
+                Some(top.clone())
+            } else {
+                stage.checkouts[side].clone()
+            };
         }
         let folder = plan.folder()?.context("there is no [node]")?;
         stage.write_scenarios(&folder)?;
-        stage.trees = stage.compare_trees(&versions.sources, &folder)?;
+        stage.trees = stage.compare_trees(&folder)?;
         stage.evidence = stage.trees.is_some().then(Default::default);
         stage.build(interrupts)?;
         Ok(stage)
@@ -166,12 +174,8 @@ impl Stage {
     }
 
     /// `folder` is the scenario's own.
-    fn compare_trees(&self, sources: &[Source; 2], folder: &Path) -> anyhow::Result<Option<Trees>> {
-        let tops = sources.iter().zip(&self.checkouts).map(|(source, checkout)| match source {
-            Source::Folder(top) => Some(top.clone()),
-            _ => checkout.clone(),
-        });
-        let Some(tops) = tops.collect::<Option<Vec<_>>>() else { return Ok(None) };
+    fn compare_trees(&self, folder: &Path) -> anyhow::Result<Option<Trees>> {
+        let Some(tops) = self.tops.iter().cloned().collect::<Option<Vec<_>>>() else { return Ok(None) };
         let tables: toml::Table = self.scenarios[0].to_toml().parse()?;
         let of_node = |key: &str| named_files(tables.get("node").and_then(|node| node.get(key)), folder);
         let load: BTreeSet<_> = ["client", "workload", "check"]
@@ -238,8 +242,14 @@ impl Stage {
         ];
         let has_processes =
             self.scenarios.iter().any(|side| side.cluster.source() == Some(&node::Source::Commands));
+        let footprint = |side: usize| {
+            let own = self.tops[side].clone().filter(|_| self.tops[0] != self.tops[1]);
+            let results = self.logs.parent().and_then(|results| results.canonicalize().ok());
+            Footprint::outside(own.into_iter().chain(results).collect())
+        };
+        let footprints = has_processes.then(|| Box::new([0, 1].map(footprint)));
         let reason = reasons.into_iter().flatten().next();
-        reason.map_or_else(|| Schedule::Rehearsal(has_processes.then(Box::default)), Schedule::Alternate)
+        reason.map_or(Schedule::Rehearsal(footprints), Schedule::Alternate)
     }
 
     /// The folder that has the checkouts.

@@ -120,6 +120,9 @@ fn an_outage_that_lasts_half_as_long_again_is_found_and_chance_is_not() {
     assert_eq!((decision.verdict, row.finding), (Verdict::Fail, Finding::Regressed), "{row:?}");
     assert!(decision.reasons.contains(&row.sentence()), "{:?}", decision.reasons);
     assert!(row.sentence().starts_with("kill.downtime.p50 is worse by +"), "{row:?}");
+    let without_tail = decided(&kills(&mut noise, 1.0)[..8]);
+    assert_eq!(without_tail.pairs_for_tails(), 10);
+    assert!(without_tail.notes.contains(&"too few faults to compare kill.downtime.p99".to_owned()));
     let few = decided(&kills(&mut noise, 1.0)[..4]);
     assert!(few.reasons.iter().any(|why| why.contains("outages are not compared")), "{:?}", few.reasons);
 }
