@@ -110,7 +110,7 @@ def main() -> None:
     parser.add_argument("options", nargs="*", help="for `regress`, such as --alternate")
     arguments = parser.parse_args()
     program = [arguments.evaluation] if arguments.evaluation else EVALUATION
-    subprocess.run([*program, "--version"], cwd=ROOT, check=True)
+    subprocess.run([*program, "--version"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     with tempfile.TemporaryDirectory() as name:
         write_versions(Path(name), arguments.more, arguments.image)
         for _ in range(arguments.loops):

@@ -9,7 +9,7 @@ use statrs::distribution::{ContinuousCDF as _, Normal};
 
 use super::{
     CONFIDENCE, Estimate, Interval, MIN_PAIRS,
-    paired::{chance, students},
+    paired::{centre, students},
 };
 
 /// The number of resamples for the interval of a ratio.
@@ -60,7 +60,8 @@ pub fn quantile_ratio(pairs: &[[Sample; 2]], q: f64, random: &mut impl Rng) -> O
     // A bootstrap cannot show a small p, so the pairs are tested. A short run shows its tail only further out.
     let own_q = if q > 0.5 { f64::midpoint(q, 1.0) } else { q };
     let only = |pair: usize| Vec::from_iter((0..count).map(|other| usize::from(other == pair)));
-    let p = chance(&Vec::from_iter((0..count).filter_map(|pair| both(own_q, &only(pair)).map(ratio))));
+    let own = Vec::from_iter((0..count).filter_map(|pair| both(own_q, &only(pair)).map(ratio)));
+    let p = centre(&own).map_or(1.0, |own| own.p);
     let mut estimate = Estimate { value: ratio(values), low: f64::NEG_INFINITY, high: f64::INFINITY, p };
     let Some(students) = students(count).filter(|_| count >= MIN_PAIRS) else {
         return Some((values, estimate));

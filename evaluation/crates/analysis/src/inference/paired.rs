@@ -1,8 +1,7 @@
 //! Pairs of measurements: by how much they differ, and whether that may be chance.
 //!
-//! The estimate and its interval are those of the signed-rank test (Hodges and Lehmann, "Estimates of location based on
-//! rank tests", 1963). Two tests decide whether there is a difference at all. Student's t-test needs the fewest pairs, but one
-//! outlier blinds it. The sign test (Dixon and Mood, "The statistical sign test", 1946) ignores outliers, but needs more pairs.
+//! The estimate is the trimmed mean, with the t-test of Tukey and McLaughlin ("Less vulnerable confidence and significance
+//! procedures for location based on a single sample", 1963). It needs few pairs, and ignores a run that was unlucky.
 
 use statrs::{
     distribution::{Binomial, ContinuousCDF as _, DiscreteCDF as _, StudentsT},
@@ -11,44 +10,44 @@ use statrs::{
 
 use super::{CONFIDENCE, Estimate};
 
-/// Fewer pairs have no interval, and the t-test would rest too much on its assumption of normal noise.
+/// Fewer pairs have no interval.
 pub const MIN_PAIRS: usize = 6;
+/// One in so many differences is trimmed at each end.
+const TRIMMED: usize = 5;
+/// An infinite difference counts as this large.
+const LARGEST: f64 = 100.0;
 
 /// The centre of differences that are distributed symmetrically around it. `None` without differences.
 ///
 /// If the order within each pair was random and nothing has changed, the differences are symmetric around 0, whatever
 /// the noise.
 pub fn centre(differences: &[f64]) -> Option<Estimate> {
-    let mut walsh: Vec<f64> = Vec::with_capacity(differences.len() * (differences.len() + 1) / 2);
-    for (place, one) in differences.iter().enumerate() {
-        walsh.extend(differences[place..].iter().map(|other| (one + other) / 2.0));
-    }
-    walsh.sort_unstable_by(f64::total_cmp);
-    let last = walsh.len().checked_sub(1)?;
-    let at_most = rank_sums(differences.len());
-    let tail = (1.0 - CONFIDENCE) / 2.0;
-    // Leave out as many averages at each end as the confidence allows.
-    let (low, high) = match at_most.partition_point(|chance| *chance <= tail).checked_sub(1) {
-        Some(cut) => (walsh[cut], walsh[last - cut]),
-        None => (f64::NEG_INFINITY, f64::INFINITY),
+    let mut sorted = Vec::from_iter(differences.iter().map(|difference| difference.clamp(-LARGEST, LARGEST)));
+    sorted.sort_unstable_by(f64::total_cmp);
+    let (count, cut) = (sorted.len(), sorted.len() / TRIMMED);
+    let kept = &sorted[cut..count - cut];
+    let (least, most, value) = (*kept.first()?, *kept.last()?, kept.mean());
+    let Some(students) = students(kept.len()).filter(|_| count >= MIN_PAIRS) else {
+        return Some(Estimate { value, low: f64::NEG_INFINITY, high: f64::INFINITY, p: 1.0 });
     };
-    let p = chance(differences);
-    Some(Estimate { value: f64::midpoint(walsh[last / 2], walsh[last.div_ceil(2)]), low, high, p })
+    let squares =
+        sorted.iter().map(|difference| difference.clamp(least, most)).variance() * (count - 1) as f64;
+    let error = (squares.max(0.0) / (kept.len() * (kept.len() - 1)) as f64).sqrt();
+    let half = students.inverse_cdf(f64::midpoint(1.0, CONFIDENCE)) * error;
+    let by_t = if value > 0.0 { students.sf(value / error) } else { 1.0 };
+    let p = by_t.max(by_luck(count, sorted.partition_point(|difference| *difference <= 0.0)));
+    Some(Estimate { value, low: value - half, high: value + half, p })
 }
 
-/// The probability of differences this far above 0 if their centre is 0. Each of the two tests gets half of it.
-pub(super) fn chance(differences: &[f64]) -> f64 {
-    let count = differences.len();
-    let by_signs = signs(count, differences.iter().filter(|difference| **difference <= 0.0).count());
-    let t = differences.mean() / differences.std_dev() * (count as f64).sqrt();
-    let by_t =
-        students(count).filter(|_| count >= MIN_PAIRS && t > 0.0).map_or(1.0, |students| students.sf(t));
-    (2.0 * by_signs.min(by_t)).min(1.0)
+/// The distribution of t for this many values, if there are at least two.
+pub(super) fn students(count: usize) -> Option<StudentsT> {
+    StudentsT::new(0.0, 1.0, count as f64 - 1.0).ok()
 }
 
-/// The distribution of t for this many pairs, if there are at least two.
-pub(super) fn students(pairs: usize) -> Option<StudentsT> {
-    StudentsT::new(0.0, 1.0, pairs as f64 - 1.0).ok()
+/// The highest probability that luck makes all of `count` differences but the `others` positive and alike, which the t-test
+/// would take for certainty. If a process is either fast or slow, at most a quarter of the pairs have a fast base and a slow head.
+pub(super) fn by_luck(count: usize, others: usize) -> f64 {
+    Binomial::new(0.75, count as u64).map_or(1.0, |pairs| pairs.cdf(others as u64))
 }
 
 /// The probability that the second counts of pairs exceed the first ones this much or more, if both sides are alike: the
@@ -65,11 +64,6 @@ pub fn more_in_pairs(pairs: impl Iterator<Item = [u64; 2]>) -> f64 {
         below += alike.len();
     }
     rank_sums(differences.len()).get(negative.ceil() as usize).copied().unwrap_or(1.0)
-}
-
-/// The probability that at most `negative` of `count` differences are negative, if both signs are equally likely.
-fn signs(count: usize, negative: usize) -> f64 {
-    Binomial::new(0.5, count as u64).map_or(1.0, |signs| signs.cdf(negative as u64))
 }
 
 /// The probabilities that the ranks of the negative ones among `count` differences add up to at most 0, 1, 2, …, if
@@ -113,27 +107,29 @@ mod tests {
         let mut differences: Vec<f64> = (1..=12).map(|step| 0.1 + f64::from(step) * 0.001).collect();
         let calm = centre(&differences).unwrap();
         assert!((calm.value - 0.1065).abs() < 1e-9 && calm.low > 0.1 && calm.high < 0.113, "{calm:?}");
-        assert!(calm.p < 1e-12, "{calm:?}");
-        differences[3] = 50.0;
-        let wild = centre(&differences).unwrap();
-        assert!((wild.value - calm.value).abs() < 0.002, "{wild:?}");
-        assert!((wild.p - 2.0 / 4096.0).abs() < 1e-12, "{wild:?}");
-        differences[3] = -50.0;
-        assert!((centre(&differences).unwrap().p - 26.0 / 4096.0).abs() < 1e-12);
+        for wild in [50.0, -50.0, f64::INFINITY] {
+            differences[3] = wild;
+            let wild = centre(&differences).unwrap();
+            assert!((wild.value - calm.value).abs() < 0.002 && wild.low > 0.1 && wild.p < 1e-5, "{wild:?}");
+        }
     }
 
     #[test]
-    fn the_t_test_is_that_of_the_sleep_data() {
-        // Student, "The probable error of a mean", 1908: t is 4.06, with a two-sided p of 0.00283.
-        let gained = [1.2, 2.4, 1.3, 1.3, 0.0, 1.0, 1.8, 0.8, 4.6, 1.4];
-        assert!((chance(&gained) - 0.002_83).abs() < 1e-5, "{}", chance(&gained));
+    fn the_interval_is_that_of_the_trimmed_t_test() {
+        // The six in the middle have a mean of 5.5. The winsorized sum of squares is 42.5, and t for 5 degrees of freedom 2.571.
+        let found = centre(&[-40.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 70.0]).unwrap();
+        assert!((found.high - 5.5 - 2.571 * (42.5_f64 / 30.0).sqrt()).abs() < 1e-3, "{found:?}");
+    }
+
+    #[test]
+    fn equal_differences_may_be_luck() {
+        assert!((centre(&[0.2; 6]).unwrap().p - 1.0 / 4096.0).abs() < 1e-12);
     }
 
     #[test]
     fn few_pairs_exclude_nothing_and_none_say_nothing() {
         let few = centre(&[1.0; 5]).unwrap();
-        assert_eq!((few.value, few.low, few.high), (1.0, f64::NEG_INFINITY, f64::INFINITY));
-        assert!((few.p - 2.0 / 32.0).abs() < 1e-12, "{few:?}");
+        assert_eq!((few.value, few.low, few.high, few.p), (1.0, f64::NEG_INFINITY, f64::INFINITY, 1.0));
         assert_eq!(centre(&[]), None);
         assert_eq!(centre(&[0.0; 12]).unwrap().p, 1.0, "equal is not more");
     }

@@ -80,7 +80,7 @@ pub(super) fn estimates(pairs: &Whole<'_>, random: &mut impl Rng) -> Vec<Compare
         let worse: Vec<f64> = base.iter().zip(&head).map(|(b, h)| metric.worsening(*b, *h)).collect();
         let medians = [base, head].map(|values| values.into_iter().collect::<Distribution>().quantile(0.5));
         if let ([Some(base), Some(head)], Some(worse)) = (medians, centre(&worse)) {
-            found.push((metric.clone(), [base, head], worse));
+            found.push((metric.clone(), [base, head], by_request(metric, pairs, worse)));
         }
     }
     let kinds: BTreeSet<&str> =
@@ -100,4 +100,14 @@ pub(super) fn estimates(pairs: &Whole<'_>, random: &mut impl Rng) -> Vec<Compare
         }
     }
     found
+}
+
+/// A more exact estimate of a median's change than `by_run`, if the runs were made at once: each request is compared with its
+/// counterpart. A change that moves the median through a minority of the requests does not show in that, so the two must agree.
+fn by_request(metric: &Metric, pairs: &Whole<'_>, by_run: Estimate) -> Estimate {
+    let each = pairs.iter().map(|(_, [base, head])| base.requests.worsening(&head.requests, metric));
+    let Some(paired) = each.collect::<Option<Vec<_>>>().and_then(|each| centre(&each)) else { return by_run };
+    let chosen = if (by_run.low..=by_run.high).contains(&paired.value) { paired } else { by_run };
+    // Either could raise a false alarm.
+    Estimate { p: (2.0 * chosen.p).min(1.0), ..chosen }
 }

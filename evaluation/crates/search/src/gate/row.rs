@@ -53,7 +53,8 @@ impl Row {
 
     /// Whether it is undecided, and hints at a regression.
     pub(super) fn is_suspect(&self) -> bool {
-        self.finding == Finding::Undecided && (self.excess() > 0.0 || self.worse.p < DOUBTED_P)
+        let may_double = self.worse.high > std::f64::consts::LN_2;
+        self.finding == Finding::Undecided && (self.excess() > 0.0 || self.worse.p < DOUBTED_P || may_double)
     }
 
     /// The estimate with its interval: `+9.4 % (+7.0 to +12.1 %)`.

@@ -6,6 +6,7 @@ pub(crate) mod facts;
 mod folders;
 mod metric;
 mod profile;
+mod requests;
 mod values;
 
 use std::{
@@ -32,6 +33,7 @@ pub(crate) use self::{
     folders::{identify, read_set, run_folders, unfinished},
     metric::{MIN_LIMIT, SHORTEST_MS},
     profile::Profile,
+    requests::Requests,
     values::MIN_CUSTOM_ANSWERS,
 };
 pub use self::{
@@ -64,6 +66,7 @@ pub struct Run {
     pub(crate) times: BTreeMap<(Time, String), Distribution>,
     /// Its latencies after the warm-up, from which the tail of several runs is taken.
     pub(crate) latencies: Latencies,
+    pub(crate) requests: Requests,
     pub(crate) demand: Demand,
     /// How many leaders were elected during the load.
     pub(crate) elections: u64,
@@ -107,6 +110,7 @@ impl Run {
         let latencies = latencies.flat_map(|(ns, count)| std::iter::repeat_n(ns, count));
         Self {
             latencies: LatencyRecorder::collect(Precision::ThreeDigits, latencies),
+            requests: Requests::of(run),
             demand: Demand::of(run, assessment, &values),
             path: path.to_owned(),
             name: manifest.name.clone(),
@@ -224,6 +228,7 @@ impl Run {
             values: values.iter().cloned().collect(),
             times: BTreeMap::new(),
             latencies: Latencies::default(),
+            requests: Requests::default(),
             demand: Demand::default(),
             elections: 0,
             violations: Vec::new(),

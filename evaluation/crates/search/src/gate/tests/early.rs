@@ -1,7 +1,11 @@
 //! Stopping as soon as the result is clear.
 
+use std::time::SystemTime;
+
+use loadgen_record::statistics::Latencies;
+
 use super::*;
-use crate::runs::Profile;
+use crate::runs::{Profile, Requests};
 
 /// Up to 24 pairs that ran at once: the machine's speed varies widely, but alike for both sides. One process in ten is
 /// `lucky`, and faster by that factor.
@@ -70,4 +74,42 @@ fn a_tail_is_taken_from_all_runs_and_is_not_passed_early() {
         let same = regress(&with_tail(&mut noise, 0.0));
         assert_eq!((same.verdict, same.pairs), (Verdict::Pass, 6));
     }
+}
+
+/// Pairs that ran at once, with the latencies in base and head, ms, that `draw` gives each of a hundred requests.
+fn by_request(mut draw: impl FnMut(i64) -> [f64; 2]) -> Vec<[Run; 2]> {
+    let mut pairs = pairs(24, |_, _| Vec::new());
+    for pair in &mut pairs {
+        let requests = Vec::from_iter((0..100).map(|due| (due, draw(due))));
+        for (side, run) in pair.iter_mut().enumerate() {
+            let latencies =
+                BTreeMap::from_iter(requests.iter().map(|(due, ms)| (*due, (ms[side] * 1e6) as u64)));
+            run.values
+                .insert(SEAL, Latencies::from_iter(latencies.values().copied()).quantile_ms(0.5).unwrap());
+            run.requests =
+                Requests { began: Some(SystemTime::UNIX_EPOCH), latencies: [(SEAL, latencies)].into() };
+        }
+    }
+    pairs
+}
+
+#[test]
+fn runs_at_once_are_compared_request_by_request() {
+    let mut noise = Noise(25);
+    let mut pairs = by_request(|_| {
+        let ms = noise.lognormal(4.0, 1.5);
+        [ms, noise.lognormal(1.1 * ms, 0.1)]
+    });
+    let width = |pairs: &[[Run; 2]]| decided(pairs).rows[0].worse.high - decided(pairs).rows[0].worse.low;
+    let at_once = width(&pairs);
+    assert_eq!(regress(&pairs).verdict, Verdict::Fail);
+    pairs.iter_mut().for_each(|pair| pair[1].requests.began = Some(SystemTime::now()));
+    assert!(width(&pairs) > 2.0 * at_once, "{} and {at_once}", width(&pairs));
+}
+
+#[test]
+fn a_median_that_a_few_requests_move_still_regresses() {
+    // A cache hits 45 times instead of 55.
+    let decision = regress(&by_request(|due| [55, 45].map(|hits| if due < hits { 1.0 } else { 10.0 })));
+    assert!(decision.reasons[0].starts_with("seal.p50 is worse by +900.0 %"), "{:?}", decision.reasons);
 }
