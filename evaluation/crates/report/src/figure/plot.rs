@@ -180,7 +180,7 @@ pub fn title(drawing: &mut Drawing, result: &str, details: &[String]) -> f64 {
 /// Breaks a text into lines of this width. What does not fit into three is left out.
 pub fn wrap(text: &str, size: f64, bold: bool, width: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for word in escape::line(&String::from_iter(text.chars().take(MAX_LETTERS))).split_whitespace() {
+    for word in escape::line(&String::from_iter(text.chars().take(MAX_LETTERS))).split_terminator(' ') {
         match lines.last_mut().filter(|line| text_width(&format!("{line} {word}"), size, bold) <= width) {
             Some(line) => *line += &format!(" {word}"),
             None => lines.push(word.to_owned()),
