@@ -66,13 +66,28 @@ pub fn leaks(run: &RunDirectory) -> Vec<Growth> {
         let growth = find(run, node, NodeResource::OpenFiles, series)?;
         let (end_s, last) = growth.last;
         // A request may hold a connection to every node.
-        let in_use = (most_in_flight(run, end_s) * run.manifest.nodes.len().max(2)) as f64;
+        let in_use =
+            (most_in_flight(run, end_s) * run.manifest.nodes.len().max(2) + kept_by_users(run)) as f64;
         let count =
             |kind| run.events.iter().filter(|event| event.event == kind && event.completed_s < end_s).count();
         let is_healed = count(EventKind::Heal) >= count(EventKind::Fault);
         (is_healed && last - growth.first.1 >= MIN_LEAK + in_use).then_some(growth)
     };
     resources.node_ids().into_iter().filter_map(of_node).collect()
+}
+
+/// The connections that simulated users keep open: each has its own, like a browser, unless the load has only single requests.
+fn kept_by_users(run: &RunDirectory) -> usize {
+    let (load, cluster) = (&run.scenario.load, &run.scenario.cluster);
+    let has_login = cluster
+        .http_requests()
+        .is_some_and(|requests| requests.values().any(|request| request.saved().next().is_some()));
+    let shares = cluster.client().and_then(|client| client.http.shares_connections);
+    if shares.unwrap_or(load.flows.is_empty() && !has_login) {
+        0
+    } else {
+        run.rows().len().min(load.clients as usize)
+    }
 }
 
 /// The most requests that nodes may have held at once before some time. Connection pools grow to that size.
@@ -140,6 +155,7 @@ fn find(run: &RunDirectory, node: u64, resource: NodeResource, mut series: Vec<P
 mod tests {
     use evaluation_synthetic::machine::{limit, plan};
     use loadgen_record::resources::ResourceSample;
+    use loadgen_scenario::{FlowLoad, OperationId};
 
     use super::*;
 
@@ -167,6 +183,18 @@ mod tests {
         let mut ramp = run(|s| 50 * s, |_| 3);
         ramp.scenario.load.stages[0].rate_from = 1.0;
         assert_eq!(found(ramp), (0, 0), "the load grows");
+    }
+
+    #[test]
+    fn the_connections_that_users_keep_are_no_leak() {
+        let with = |sockets: fn(u64) -> u64| {
+            let mut run = run(sockets, |_| 3);
+            let flow =
+                FlowLoad { steps: Vec::new(), certain: Vec::new(), varies: false, think: Default::default() };
+            (run.scenario.load.clients, run.scenario.load.flows) = (256, [(OperationId(100), flow)].into());
+            leaks(&run).len()
+        };
+        assert_eq!([with(|s| 13 * s), with(|s| 50 * s)], [0, 1]);
     }
 
     #[test]
