@@ -307,6 +307,8 @@ fn what_cannot_work_with_running_nodes_is_refused() {
     refuses(&project, &[&url, "--limit=memory < 1GB"], "are not measured");
     refuses(&project, &[&url, "--limit=view.p99 < 1s"], "the requests are get");
     refuses(&project, &["-H", "a: b"], "--url");
+    fs::write(project.path().join("rules.toml"), "# Nothing was learned.\n").unwrap();
+    refuses(&project, &[&url, "--rules=rules.toml"], "the file has no rule");
 }
 
 #[test]

@@ -107,7 +107,7 @@ impl ScenarioText {
     /// The changes that add the databases and rules of a file.
     ///
     /// # Errors
-    /// If that file cannot be read, or has anything else.
+    /// If that file cannot be read, has no rule, or has anything else.
     pub fn add_rules(&self, path: &Path) -> Result<Vec<ScenarioChange>, ScenarioError> {
         let text = read(File::open(path).map_err(|source| cannot(path, source))?, path)?;
         let name = path.display().to_string();
@@ -118,7 +118,12 @@ impl ScenarioText {
             own.get("database").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::keys);
         let root = Section::root(&source, &parsed, &["database", "rule"])?;
         crate::rules::data::read(&root, &[], &Vec::from_iter(named.map(String::as_str)))?;
-        Ok(self.add_tables(&format!("--rules {name}"), text.parse().unwrap_or_default()))
+        let tables: toml::Table = text.parse().unwrap_or_default();
+        // A failed download or a redirection leaves such a file, and nothing would be checked.
+        if tables.get("rule").and_then(toml::Value::as_table).is_none_or(toml::Table::is_empty) {
+            return Err(root.invalid("rule", "the file has no rule", "a table such as [rule.stock]").into());
+        }
+        Ok(self.add_tables(&format!("--rules {name}"), tables))
     }
 
     /// The changes that add the entries of these tables to the scenario's tables of the same names.
