@@ -17,7 +17,7 @@ use super::{
 const ISOLATED: &str = "\n[node]\nnetwork = \"isolated\"    # Or \"shared\", to reach other servers.\n";
 
 /// What precedes `[load]` in a scenario that says nothing about logs.
-const LOGS: &str = "\n[logs]\nstandard = true    # Panics, failed assertions, and sanitizer and race reports fail a run.\n\n[load]\n";
+const LOGS: &str = "\n[logs]\nstandard = true    # Panics and failed assertions fail a run.\n\n[load]\n";
 
 macro_rules! examples {
     ($($name:literal: $($file:literal)*;)*) => {

@@ -110,12 +110,8 @@ pub enum Symptom<'a> {
     Panic(&'a str),
     /// A test command has failed or timed out.
     Command {
-        /// When it was started.
-        began: Duration,
         /// When the last earlier success was started; zero if there was none.
         last_success: Duration,
-        /// The scenario's `workload.recovery`.
-        recovery: Duration,
     },
     /// A flow has polled in vain until its deadline.
     MissedDeadline {
@@ -195,8 +191,7 @@ pub(super) fn panics_about_connection(incident: &Incident) -> bool {
 }
 
 pub(super) fn command_is_disturbed(incident: &Incident, hit: &Hit) -> bool {
-    let Symptom::Command { began, last_success, recovery } = incident.symptom else { return false };
-    began <= hit.to.saturating_add(recovery) || last_success < hit.to
+    matches!(incident.symptom, Symptom::Command { last_success } if last_success < hit.to)
 }
 
 pub(super) fn poll_is_unanswered(incident: &Incident) -> bool {

@@ -40,7 +40,7 @@ pub(super) fn never_started(own: &[&Execution]) -> bool {
 }
 
 /// Adds a property for each command.
-pub(super) fn record(ledger: &mut Ledger, commands: &[Command], faults: &[Hit], recovery: Duration) {
+pub(super) fn record(ledger: &mut Ledger, commands: &[Command], faults: &[Hit]) {
     for command in commands {
         let key = (Source::Command, &*command.job.name, Modality::Always);
         let own = executions_of(ledger, command);
@@ -55,7 +55,7 @@ pub(super) fn record(ledger: &mut Ledger, commands: &[Command], faults: &[Hit], 
         let passes = (own.len() - others.len()) as u64;
         ledger.entry(key).passes = passes;
         for (one, last_success) in others {
-            let symptom = Symptom::Command { began: since_start(one.from_s), last_success, recovery };
+            let symptom = Symptom::Command { last_success };
             let may_be_excused =
                 if one.ending == Ending::TimedOut { command.role.repeats() } else { command.may_fail };
             let excuse = explain(&Incident { member: None, at: since_start(one.to_s), symptom }, faults)

@@ -64,7 +64,10 @@ pub(super) struct Search<'a> {
 
 impl Search<'_> {
     pub(super) fn run(&self, ledger: &mut Ledger, run: &Path, members: &[Origin]) {
-        let standard = STANDARD.into_iter().filter(|_| self.settings.has_standard && !members.is_empty());
+        // No correct program logs the others, so they need not be asked for.
+        let standard =
+            STANDARD.into_iter().filter(|(_, is_fail_stop, _)| self.settings.has_standard || !is_fail_stop);
+        let standard = standard.filter(|_| !members.is_empty());
         let standard = standard.map(|(name, is_fail_stop, source)| Rule {
             name: name.to_owned(),
             is_fail_stop,
@@ -86,7 +89,9 @@ impl Search<'_> {
                 doubt = Some(format!("the log of {name} cannot be read: {error}"));
             }
         }
-        for rule in &rules {
+        // A pattern that nobody asked for is only reported if it matches.
+        let is_own = |rule: &Rule| self.settings.patterns.iter().any(|(name, _)| *name == rule.name);
+        for rule in rules.iter().filter(|rule| self.settings.has_standard || is_own(rule)) {
             ledger.entry(rule.key());
             doubt.iter().for_each(|why| ledger.doubt(rule.key(), why));
         }

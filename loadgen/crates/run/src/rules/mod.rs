@@ -211,9 +211,7 @@ impl Seen {
     ) -> (Properties, Vec<Excused>) {
         let Self { mut ledger, system, commands, members, end_s } = self;
 
-        if let Some(settings) = &system.commands {
-            exits::record(&mut ledger, &commands, faults, settings.recovery);
-        }
+        exits::record(&mut ledger, &commands, faults);
         logs::Search { settings: &system.logs, faults, started, end_s }.run(&mut ledger, run, &members);
         let answers = std::cell::LazyCell::new(|| history::answers(records(run), system.operation_names()));
         for name in system.judged_operations() {

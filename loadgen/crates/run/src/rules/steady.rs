@@ -44,13 +44,11 @@ impl Rules {
         let mut ledger = Ledger::default();
         ledger.executions.clone_from(&self.runner.ledger().executions);
         ledger.shift((start - self.runner.collector.epoch).as_secs_f64());
-        let commands = self.schedule.as_ref().map(|one| (one.commands.clone(), one.settings.recovery));
+        let commands = self.schedule.as_ref().map(|one| one.commands.clone()).unwrap_or_default();
         let (settings, run) = (self.runner.site.system.logs.clone(), self.runner.site.folder.clone());
         let (members, elapsed) = (self.members.clone(), start.elapsed());
         blocking(move || {
-            if let Some((commands, recovery)) = commands {
-                exits::record(&mut ledger, &commands, &faults, recovery);
-            }
+            exits::record(&mut ledger, &commands, &faults);
             let (started, end_s) = (SystemTime::now() - elapsed, elapsed.as_secs_f64());
             logs::Search { settings: &settings, faults: &faults, started, end_s }.run(
                 &mut ledger,

@@ -30,8 +30,8 @@ fn a_fault_explains_an_exit_until_the_system_has_recovered() {
         (&[(1.0, 1), (30.0, 0)][..], true, Status::Fail),
         (&[(9.5, 1), (30.0, 0)], true, Status::Pass),
         (&[(9.5, 1), (30.0, 0)], false, Status::Fail),
-        (&[(21.0, 0), (24.0, 1)], true, Status::Pass),
-        (&[(21.0, 0), (26.0, 1)], true, Status::Fail),
+        (&[(19.0, 0), (24.0, 1), (26.0, 0)], true, Status::Pass),
+        (&[(21.0, 0), (24.0, 1)], true, Status::Fail),
         (&[(40.0, 1), (50.0, 0)], true, Status::Pass),
         (&[(12.0, 1)], true, Status::Inconclusive),
         (&[(1.0, 127)], true, Status::Inconclusive),
@@ -52,12 +52,7 @@ fn a_fault_explains_an_exit_until_the_system_has_recovered() {
             });
         }
         let job = Job { source, name, program: Program::File("test".into()), env: Vec::new(), host: None };
-        exits::record(
-            &mut ledger,
-            &[Command { job, role: Role::Parallel, may_fail }],
-            &fault("kill"),
-            Duration::from_secs(5),
-        );
+        exits::record(&mut ledger, &[Command { job, role: Role::Parallel, may_fail }], &fault("kill"));
         assert_eq!(ledger.finish().all[0].status(), expected, "{exits:?}");
     }
 }
@@ -98,6 +93,22 @@ fn the_standard_patterns_spare_a_member_that_stops_for_its_disk() {
         let first = ledger.finish().all.remove(0);
         assert_eq!((first.status() != Status::Pass).then_some(&*first.name), expected, "{line} at {at_s}");
     }
+}
+
+#[test]
+fn a_race_fails_without_being_asked_for_and_a_panic_does_not() {
+    let run = tempfile::tempdir().unwrap();
+    fs::create_dir_all(run.path().join("nodes/n1")).unwrap();
+    fs::write(run.path().join("nodes/n1/log.txt"), "panic: test endpoint\nWARNING: DATA RACE\n").unwrap();
+    let (mut ledger, member) = (Ledger::default(), Origin { node: Some(1), name: Some("n1".to_owned()) });
+    let search =
+        Search { settings: &LogRules::default(), faults: &[], started: SystemTime::UNIX_EPOCH, end_s: 100.0 };
+    search.run(&mut ledger, run.path(), &[member]);
+    let all = ledger.finish().all;
+    assert_eq!(
+        Vec::from_iter(all.iter().map(|one| (&*one.name, one.status()))),
+        [("data race", Status::Fail)]
+    );
 }
 
 #[test]

@@ -20,7 +20,7 @@ const MAX_SIZE: Option<usize> = Some(2 << 20);
 
 table! {
     LogKeys "logs" "`[logs]`" {
-        /// panics, failed assertions, and sanitizer and race reports [fail the run](../testing/rules.md#log-patterns)
+        /// panics and failed assertions [fail the run](../testing/rules.md#log-patterns), as sanitizer and race reports always do
         standard: bool = flag().or(false);
         /// regular expressions for further lines that do, by name
         patterns: Vec<(String, Pattern)> = map(text()).read(named_patterns).or_value(Vec::new());

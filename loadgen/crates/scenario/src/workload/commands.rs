@@ -27,7 +27,7 @@ table! {
         /// `commands`: what a non-zero exit during a fault does to the run
         exit_during_fault: Option<bool> = named([("fail", false), ("ignore", true)]).optional()
             .by_default("`fail` for names with a prefix");
-        /// `commands`: how long after its heal a fault explains a non-zero exit
+        /// `commands`: how long the system gets after the last heal, before `finally_` commands run
         recovery: Duration = duration().or("15s");
         /// `commands`: how long they may go on after the last heal, before they are killed
         grace: Duration = duration().or("30s");
