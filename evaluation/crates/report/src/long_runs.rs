@@ -4,8 +4,7 @@ use std::path::Path;
 
 use evaluation_analysis::assessment::{Assessment, assess};
 use evaluation_synthetic::load_test::LoadTest;
-use loadgen_record::{Manifest, file as recorded, read::RunDirectory, table::Storage};
-use loadgen_run::limits::Judged;
+use loadgen_record::{file as recorded, read::RunDirectory, table::Storage};
 
 use crate::{file, write};
 
@@ -74,7 +73,6 @@ fn a_limit_within_the_error_of_a_histogram_is_undecided() {
         written(&LoadTest { rate: 2000, seconds: 5, limits: vec!["p90 < 1s"], ..LoadTest::default() });
     let [(mut run, exact), (mut long_run, _)] = both(folder.path());
     let p90_ms = exact.total.latencies.quantile_ms(0.9).unwrap();
-    let manifest = Manifest::read(&folder.path().join(recorded::MANIFEST)).unwrap();
     for (factor, expected) in [(1.002, (true, false)), (1.000_001, (false, true)), (0.99, (false, false))] {
         run.scenario.pass.limits[0].value = p90_ms * factor;
         long_run.scenario = run.scenario.clone();
@@ -82,8 +80,6 @@ fn a_limit_within_the_error_of_a_histogram_is_undecided() {
         assert_eq!((limit.holds, limit.undecided), expected, "{limit:?}");
         assert_eq!(limit.shown.contains("between"), limit.undecided, "{limit:?}");
         assert_eq!(assess(&run).limits[0].holds, factor > 1.0);
-        let storage = Storage::Disk(folder.path().to_owned());
-        assert_eq!(Judged::of(folder.path(), &run.scenario, &manifest, &storage).unwrap().limits, [limit]);
     }
 }
 

@@ -75,10 +75,9 @@ pub struct Cli {
 enum Command {
     /// Run a scenario and record it in a run directory.
     ///
-    /// Starts a cluster on this machine, or loads the service given by --url or --nodes. Evaluates only the limits on
-    /// requests and elections. For the other limits and the consistency checks, run `evaluation report` on the run
-    /// directory. Exits with 0 if the run is complete and these limits are met, 1 if one is not met, 2 if it could not
-    /// start, and 3 if it is inconclusive: it ended early, deviated from the scenario, or could not decide a limit.
+    /// Starts a cluster on this machine, or loads the service given by --url or --nodes. The verdict is that of `evaluation run`, but
+    /// only `evaluation report` makes a report of the run directory. Exits with 0 if the run passes, 1 if it fails, 2 if it
+    /// could not start, and 3 if it is inconclusive.
     Run {
         #[command(flatten)]
         run: Box<RunArgs>,

@@ -252,7 +252,7 @@ enum Transport {
     Http(Arc<http::Http>),
 }
 
-/// The first answer that could not be understood. That is the fault of the scenario or its client, not of the system.
+/// The first failure that is the fault of the scenario, its client or this machine, and not of the system.
 #[derive(Debug, Clone, Default)]
 struct Defect(watch::Sender<Option<String>>);
 

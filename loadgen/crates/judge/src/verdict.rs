@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-use loadgen_record::limit::LimitReport;
-
-use crate::{Finding, Kind, Rule, rules::kind_of_limit};
+use crate::{Finding, Kind, Rule};
 
 /// The exit code for bad usage, a bad scenario, or a run directory that cannot be read.
 pub const EXIT_UNUSABLE: u8 = 2;
@@ -70,13 +68,6 @@ pub fn judge(findings: &[Finding]) -> Judgement {
     let distinct =
         findings.iter().enumerate().filter(|(place, finding)| !is_covered(finding, &findings[..*place]));
     Judgement { verdict, reasons: distinct.map(|(_, finding)| finding.reason()).collect() }
-}
-
-/// The verdict about a run that was not analysed, and that `is_clean` if nothing else was found. Only a limit fails it, since
-/// any other finding may have an excuse that takes the whole analysis.
-pub fn without_analysis(limits: &[LimitReport], is_clean: bool) -> Verdict {
-    let kinds = Vec::from_iter(limits.iter().filter_map(kind_of_limit));
-    Verdict::of(kinds.contains(&Kind::Limit), !is_clean || !kinds.is_empty())
 }
 
 /// A check is one reason, however many anomalies it has found, and so are all checks that lack the same.

@@ -18,7 +18,6 @@ mod folder;
 mod gather;
 pub mod injection;
 mod journal;
-pub mod limits;
 pub mod live;
 mod loading;
 mod machine;

@@ -166,6 +166,7 @@ impl Http {
             namespace: options.namespace(),
             timeout: options.timeout,
             pools,
+            defect: defect.clone(),
             sends_files: plans.values().any(|plan| !plan.files.is_empty()),
         };
         let hosts = nodes.iter().map(|(endpoint, _)| endpoint.address.0.trim_matches(['[', ']']).to_owned());

@@ -25,6 +25,7 @@ use loadgen_cluster::spec::FOR_CLIENTS;
 use loadgen_sandbox::network::Namespace;
 use loadgen_scenario::client::HttpVersion;
 use parking_lot::Mutex;
+use rustix::io::Errno;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     net::{TcpSocket, lookup_host},
@@ -68,6 +69,8 @@ pub(super) struct Dialer {
     pub(super) pools: usize,
     /// Other bodies are small, and are copied behind their headers: `send` costs less than `writev`.
     pub(super) sends_files: bool,
+    /// Ends the load if this machine cannot make a connection.
+    pub(super) defect: crate::Defect,
 }
 
 /// A server, and the connections to it.
@@ -280,6 +283,9 @@ impl Origin {
 
     pub(super) async fn connect(&self, client: u32) -> Result<Connection, String> {
         let mut stream = self.dial(client).await.map_err(|error| {
+            if let Some(lack) = lack(&error) {
+                self.dialer.defect.report(format!("the load generator's machine has run out of {lack}"));
+            }
             format!("cannot connect to {}: {}", self.address, veil_env::os_error::plain(&error.to_string()))
         })?;
         let mut is_http2 = self.dialer.version == Some(HttpVersion::Two);
@@ -356,6 +362,22 @@ impl Origin {
     }
 }
 
+/// What this machine lacked, if that is why it could not connect.
+fn lack(error: &io::Error) -> Option<&'static str> {
+    // An address of a protocol that the machine does not have gives the same error.
+    let has_no_port = || {
+        let bound = TcpSocket::new_v4().and_then(|socket| socket.bind(([0, 0, 0, 0], 0).into()));
+        bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+    };
+    match Errno::from_io_error(error)? {
+        Errno::MFILE | Errno::NFILE => Some("file descriptors; raise `ulimit -n`"),
+        Errno::ADDRNOTAVAIL if has_no_port() => Some(
+            "local ports; let the service keep connections open, lower the rate, or widen net.ipv4.ip_local_port_range",
+        ),
+        _ => None,
+    }
+}
+
 /// The order in which a user tries the addresses of a name, and how many such orders there are. The resolver's choice
 /// between IPv4 and IPv6 stays.
 fn spread(mut addresses: Vec<SocketAddr>, client: u32) -> (Vec<SocketAddr>, usize) {
@@ -402,6 +424,13 @@ pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_what_this_machine_lacks_is_its_own_failure() {
+        assert!(lack(&Errno::MFILE.into()).unwrap().starts_with("file descriptors"));
+        // There are free ports.
+        assert_eq!([Errno::ADDRNOTAVAIL, Errno::CONNREFUSED].map(|error| lack(&error.into())), [None; 2]);
+    }
 
     #[test]
     fn users_take_turns_with_the_addresses_of_a_name() {

@@ -10,7 +10,6 @@ mod trials;
 
 use loadgen_record::properties::{Modality, Source};
 
-pub use self::limits::kind_of_limit;
 use crate::{Finding, Kind, Observations, Rule, excuses};
 
 /// A line in the table of rules.
