@@ -2,31 +2,59 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use loadgen_judge::steady::{Answers, Baseline, Confidence, Tolerance};
+use loadgen_judge::{
+    excuses::DECIDING_S,
+    steady::{Answers, Baseline, Confidence, Tolerance},
+};
 use loadgen_record::{
     EventKind,
     read::RunDirectory,
     trials::{State, Unsteady},
 };
-use loadgen_scenario::{OperationId, OutcomeKind};
+use loadgen_scenario::{Implied, OperationId, OutcomeKind};
 
 /// How much of the load is compared at most on each side, s.
 const COMPARED_S: f64 = 30.0;
 
-/// The requests that were not seen to end within the tolerances that the scenario sets.
-pub(crate) fn beyond_set_tolerances(run: &RunDirectory) -> Vec<Unsteady> {
+/// The requests that were not seen to end within the tolerances that the scenario sets, and the user's own that have ended with
+/// more errors than the default tolerates.
+pub(crate) fn unsteady(run: &RunDirectory) -> Vec<Unsteady> {
     let pass = &run.scenario.pass;
     let tolerance =
         Tolerance { errors: pass.error_tolerance.unwrap_or(1.0), latency: pass.latency_tolerance };
     let is_set = pass.error_tolerance.or(pass.latency_tolerance).is_some();
-    compare(run, |_| is_set.then_some(tolerance))
+    let mut found = compare(run, |_| is_set.then_some(tolerance));
+    if pass.error_tolerance.is_none() && pass.implied.contains(&Implied::Recovered) && is_comparable(run) {
+        // The limit `recovered` judges a request that never succeeds.
+        let failing = beyond_defaults(run).into_iter().filter(|one| {
+            matches!(one.state, State::Failing | State::Unanswered) && one.failed < one.requests
+        });
+        for one in failing {
+            found.retain(|other| other.subject != one.subject);
+            found.push(one);
+        }
+    }
+    found
 }
 
-/// Names the user's own requests that have ended beyond a default tolerance.
+/// Whether the end of the load comes long enough after the last heal, and has no higher rate than the time before the first fault.
+fn is_comparable(run: &RunDirectory) -> bool {
+    let rate = |at_s: f64| run.scenario.load.rate_at(Duration::from_secs_f64(at_s.max(0.0)));
+    faults_s(run).is_some_and(|(first_s, healed_s)| {
+        let (from_s, end_s) = (healed_s.midpoint(run.end_s()), run.end_s());
+        end_s - from_s >= DECIDING_S && rate(from_s).max(rate(end_s - 1e-3)) <= rate(first_s)
+    })
+}
+
+fn beyond_defaults(run: &RunDirectory) -> Vec<Unsteady> {
+    compare(run, |kind| kind.built_in().is_none().then_some(Tolerance::DEFAULT))
+}
+
+/// Names the user's own requests that have ended beyond a default tolerance, without failing the run.
 pub fn warnings(run: &RunDirectory) -> Vec<String> {
-    let pass = &run.scenario.pass;
-    let found = compare(run, |kind| kind.built_in().is_none().then_some(Tolerance::DEFAULT));
-    let warnings = found.into_iter().filter_map(|Unsteady { state, subject, detail, .. }| {
+    let (pass, judged) = (&run.scenario.pass, unsteady(run));
+    let others = beyond_defaults(run).into_iter().filter(|one| !judged.contains(one));
+    let warnings = others.filter_map(|Unsteady { state, subject, detail, .. }| {
         let (what, key) = match state {
             State::Failing | State::Unanswered if pass.error_tolerance.is_none() => {
                 ("fails more often", "error_tolerance")
@@ -39,16 +67,19 @@ pub fn warnings(run: &RunDirectory) -> Vec<String> {
     warnings.collect()
 }
 
-/// The second half of the time after the last heal is compared, so that the system has the first half to recover.
-fn compare(run: &RunDirectory, tolerance: impl Fn(OperationId) -> Option<Tolerance>) -> Vec<Unsteady> {
+/// When the first fault was requested, and when the last heal was complete, s.
+fn faults_s(run: &RunDirectory) -> Option<(f64, f64)> {
     let of = |kind| run.events.iter().filter(move |event| event.event == kind);
     let first_s = of(EventKind::Fault).map(|fault| fault.invoked_s).reduce(f64::min);
-    let healed_s = of(EventKind::Heal).map(|heal| heal.completed_s).reduce(f64::max);
+    first_s.zip(of(EventKind::Heal).map(|heal| heal.completed_s).reduce(f64::max))
+}
+
+/// The second half of the time after the last heal is compared, so that the system has the first half to recover.
+fn compare(run: &RunDirectory, tolerance: impl Fn(OperationId) -> Option<Tolerance>) -> Vec<Unsteady> {
     let mut kinds = run.scenario.load.main_operations();
     kinds.retain(|kind| tolerance(*kind).is_some());
 
-    let Some((first_s, healed_s)) =
-        first_s.zip(healed_s).filter(|_| run.trials.is_empty() && !kinds.is_empty())
+    let Some((first_s, healed_s)) = faults_s(run).filter(|_| run.trials.is_empty() && !kinds.is_empty())
     else {
         return Vec::new();
     };
@@ -70,8 +101,11 @@ fn compare(run: &RunDirectory, tolerance: impl Fn(OperationId) -> Option<Toleran
 
 /// Those to the requests that were due in some time, and had ended by `until_s`.
 fn answers(run: &RunDirectory, from_s: f64, to_s: f64, until_s: f64) -> BTreeMap<OperationId, Answers> {
-    let mut all = BTreeMap::<OperationId, Answers>::new();
+    let (mut all, stalls) = (BTreeMap::<OperationId, Answers>::new(), run.stalls());
     for request in run.rows().due_between(from_s, to_s) {
+        if request.outcome != OutcomeKind::Ok && stalls.discount(&request).is_none() {
+            continue;
+        }
         let Some(done_s) = request.done_s().filter(|done_s| *done_s <= until_s) else { continue };
         let result = if request.outcome == OutcomeKind::Ok { Ok(()) } else { Err("") };
         let latency = Duration::try_from_secs_f64(done_s - request.due_s()).unwrap_or_default();
@@ -96,7 +130,7 @@ mod tests {
     use crate::{assessment::assess, verdict::Verdict};
 
     #[test]
-    fn lasting_errors_fail_a_run_without_trials_only_beyond_a_tolerance_that_is_set() {
+    fn lasting_errors_of_a_built_in_system_fail_a_run_without_trials_only_beyond_a_tolerance_that_is_set() {
         for (tolerance, expected) in
             [(None, Verdict::Pass), (Some(0.3), Verdict::Pass), (Some(0.05), Verdict::Fail)]
         {

@@ -18,7 +18,7 @@ use std::{
     process::{Command, Output},
 };
 
-use loadgen_scenario::Scenario;
+use loadgen_scenario::{Implied, Scenario};
 use serde_json::Value;
 use tempfile::TempDir;
 use test_support::released::{copy, entries, name};
@@ -195,7 +195,10 @@ fn seeds_draw_the_recorded_schedules() {
         for given in recorded.all("given.toml") {
             for drawn in entries(&given.with_file_name("drawn")) {
                 let seed = scenario(&fs::read_to_string(&drawn).unwrap())["seed"].as_u64().unwrap();
-                assert_same(&drawn, &Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap());
+                let mut now = Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap();
+                // The only default that is meant to differ.
+                now.pass.implied.retain(|implied| *implied != Implied::FewErrors);
+                assert_same(&drawn, &now);
             }
         }
     }

@@ -156,6 +156,8 @@ pub enum Implied {
     Recovered,
     /// At least half of the offered operations were answered.
     HalfAnswered,
+    /// A steady load of named requests, without faults or a limit on errors, has no error rate clearly above 1 %.
+    FewErrors,
     /// No part of the history is missing.
     WholeHistory,
     /// The load generator sent operations when they were due.
@@ -164,8 +166,14 @@ pub enum Implied {
 
 impl Implied {
     /// All conditions, in the order of reports.
-    pub const ALL: [Self; 5] =
-        [Self::EveryStage, Self::Recovered, Self::HalfAnswered, Self::WholeHistory, Self::InTime];
+    pub const ALL: [Self; 6] = [
+        Self::EveryStage,
+        Self::Recovered,
+        Self::HalfAnswered,
+        Self::FewErrors,
+        Self::WholeHistory,
+        Self::InTime,
+    ];
 
     /// The name used in scenarios.
     pub fn name(self) -> &'static str {
@@ -173,6 +181,7 @@ impl Implied {
             Self::EveryStage => "every_stage",
             Self::Recovered => "recovered",
             Self::HalfAnswered => "half_answered",
+            Self::FewErrors => "few_errors",
             Self::WholeHistory => "whole_history",
             Self::InTime => "in_time",
         }

@@ -65,7 +65,7 @@ pub fn find(
         problems: problems(run),
         last_words: last_words.collect(),
         trials: &run.trials,
-        unsteady: [run.unsteady.clone(), lasting::beyond_set_tolerances(run)].concat(),
+        unsteady: [run.unsteady.clone(), lasting::unsteady(run)].concat(),
 
         properties: &run.properties.all,
         panic_in,
@@ -109,6 +109,8 @@ fn problems(run: &RunDirectory) -> Vec<NodeProblem> {
     run.problems.iter().cloned().chain(silent).collect()
 }
 
+#[cfg(test)]
+mod default_tests;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use std::{cell::LazyCell, collections::BTreeMap};
 
-use loadgen_judge::limits::Condition;
+use loadgen_judge::{limits::Condition, steady::Count};
 use loadgen_record::{
     MemberKind,
     limit::{Stalls, without_majority},
@@ -11,7 +11,7 @@ use loadgen_record::{
     read::{Operation, RunDirectory},
 };
 use loadgen_scenario::{
-    Inventory, OperationId, OutcomeKind,
+    Inventory, Metric, OperationId, OutcomeKind, Scenario,
     fault::{Capability, FaultKind},
 };
 
@@ -21,6 +21,8 @@ use crate::failover::{DECIDING_S, Failover};
 const HALF: f64 = 0.5;
 /// The minimum share in any case, whatever the scenario did to the nodes.
 const TWENTIETH: f64 = 0.05;
+/// The error rate that a load test tolerates by default.
+const FEW_ERRORS: f64 = 0.01;
 /// Fewer operations of a kind say nothing about its share of answers: all may have met a short outage.
 const MIN_OFFERED: u64 = 20;
 /// Fewer unanswered operations do not show that a kind is no longer answered.
@@ -170,6 +172,32 @@ fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &St
         }
     });
     worst(found)
+}
+
+/// Whether nothing in a scenario allows errors: a fault, a limit on them, a rate that changes in order to overload the system, or
+/// operations that can conflict.
+pub(super) fn expects_few_errors(scenario: &Scenario) -> bool {
+    let has_limit = scenario
+        .pass
+        .limits
+        .iter()
+        .any(|limit| matches!(limit.metric, Metric::SuccessRate | Metric::Count(_)));
+    let stages = scenario.load.stages.iter().filter(|stage| !stage.warmup);
+    let rates = Vec::from_iter(stages.flat_map(|stage| [stage.rate_from, stage.rate_to]));
+    let is_steady = rates.windows(2).all(|pair| pair[0] == pair[1]);
+    scenario.cluster.has_named_requests() && scenario.faults.is_empty() && !has_limit && is_steady
+}
+
+pub(super) fn few_errors(run: &RunDirectory, stalls: &Stalls) -> Condition {
+    let all = shares(run.rows_after_warmup().filter(|operation| counts(operation, stalls)))[&None];
+    let errors = Count { all: all.offered, bad: all.offered - all.ok };
+    Condition {
+        holds: !errors.is_above(FEW_ERRORS),
+        unseen: false,
+        value: Some(all.ratio()),
+        shown: format!("{} of {}", errors.bad, errors.all),
+        samples: all.offered,
+    }
 }
 
 /// The first of the worst results. There is at least one.

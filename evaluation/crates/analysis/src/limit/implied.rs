@@ -11,7 +11,7 @@ use loadgen_scenario::Implied;
 
 use super::{
     LimitReport,
-    answered::{at_the_end, every_stage, half_answered},
+    answered::{at_the_end, every_stage, expects_few_errors, few_errors, half_answered},
 };
 use crate::failover::{Again, Failover, Recover};
 
@@ -47,6 +47,13 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
                     Condition::beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)),
                 );
             }
+            Implied::FewErrors if expects_few_errors(&run.scenario) => {
+                add(
+                    "the error rate is not clearly above 1 %",
+                    Condition::beside_stalls(stalls, |stalls| few_errors(run, stalls)),
+                );
+            }
+            Implied::FewErrors => {}
             Implied::WholeHistory => add("no part of the history is missing", whole_history(run)),
             Implied::InTime => add("the load generator was in time", in_time(run)),
         }

@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context as _;
 use loadgen_console as console;
 use loadgen_run::duet::{Footprint, Obstacle};
-use loadgen_scenario::{Scenario, UserSystem, node};
+use loadgen_scenario::{Implied, Scenario, UserSystem, node};
 use tempfile::TempDir;
 use toml::Value;
 
@@ -98,6 +98,8 @@ impl Stage {
             installs_elsewhere: false,
         };
         for (side, source) in versions.sources.iter().enumerate() {
+            // The base says how many errors are usual.
+            stage.scenarios[side].pass.implied.retain(|implied| *implied != Implied::FewErrors);
             fs::create_dir(stage.scratch.path().join(SIDES[side]))?;
             if let Source::Commit(repository, commit) = source {
                 let checked_out = stage.check_out(side, repository, commit);

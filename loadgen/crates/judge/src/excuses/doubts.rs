@@ -131,7 +131,8 @@ pub(super) fn raised_rate(case: &Case) -> Grounds {
 }
 
 pub(super) fn dead_connections(Case { run, finding }: &Case) -> Grounds {
-    let is_implied = matches!(finding.rule, Rule::Limit { implied: Some(_), .. } | Rule::NoOutage);
+    let is_implied = matches!(finding.rule, Rule::Limit { implied: Some(_), .. } | Rule::NoOutage)
+        || (finding.rule == Rule::Steady && run.trials.is_empty());
     let until_s = finding.span_s.filter(|_| finding.kind == Kind::Outage).map_or(run.end_s, |span| span.1);
     run.faults.iter().filter(|_| is_implied).find_map(|fault| {
         let timeout_s =

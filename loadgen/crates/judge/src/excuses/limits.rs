@@ -92,7 +92,10 @@ pub(super) fn too_few_users(Broken { run, limit, report, .. }: &Broken) -> Optio
     let Circumstances { flows, scenario: Scenario { load, .. }, .. } = run;
     let counts_successes =
         matches!(limit.map(|limit| limit.metric), Some(Metric::SuccessRate | Metric::Count(OutcomeKind::Ok)))
-            || matches!(report.implied, Some(Implied::HalfAnswered | Implied::Recovered));
+            || matches!(
+                report.implied,
+                Some(Implied::HalfAnswered | Implied::FewErrors | Implied::Recovered)
+            );
     let per_request_s = flows.iter().filter_map(|flow| {
         Some(flow.latency_ns()? as f64 / 1e9 / load.flows.get(&flow.kind)?.steps.len() as f64)
     });

@@ -170,7 +170,7 @@ pub const EXCUSES: [Excuse; 30] = [
         name: "command_during_fault",
         effect: Effect::Expected,
         scope: Scope::Any,
-        bound: Bound::Until("`workload.recovery` after the heal, or the command's next success"),
+        bound: Bound::Until("the command's first success after the heal"),
         about: "A [test command](../testing/commands.md#exit-codes) that may fail during faults does so, or a repeated one times out.",
         test: Test::AfterFault(incidents::command_is_disturbed),
     },
@@ -243,7 +243,7 @@ pub const EXCUSES: [Excuse; 30] = [
         effect: Effect::Doubt,
         scope: Scope::Any,
         bound: Bound::Until("a minute after the drop"),
-        about: "An outage or a broken implied limit follows a silent drop of connections, which only a timeout reveals.",
+        about: "An outage, a broken implied limit, or lasting errors in a run without trials follow a silent drop of connections, which only a timeout reveals.",
         test: Test::Finding(doubts::dead_connections),
     },
     Excuse {

@@ -6,13 +6,13 @@ use loadgen_scenario::{Implied, Metric, fault::DropConnections};
 use crate::{Finding, Kind, Observations, Rule, Variant};
 
 /// The kind of finding that a limit is; `None` if it is met.
-pub fn kind_of_limit(report: &LimitReport) -> Option<Kind> {
+fn kind_of_limit(report: &LimitReport) -> Option<Kind> {
     Some(match report.implied {
         _ if report.holds => return None,
         Some(Implied::WholeHistory) => Kind::HistoryMissing,
         Some(Implied::InTime) => Kind::GeneratorLate,
         _ if report.undecided => Kind::Undecided,
-        Some(Implied::EveryStage | Implied::HalfAnswered) => Kind::Unavailable,
+        Some(Implied::EveryStage | Implied::HalfAnswered | Implied::FewErrors) => Kind::Unavailable,
         Some(Implied::Recovered) => Kind::NotRecovered,
         None => Kind::Limit,
     })
@@ -43,6 +43,9 @@ fn finding(run: &Observations, report: &LimitReport) -> Option<Finding> {
     finding.title = match (kind, unrecovered) {
         (Kind::Unavailable, _) if *implied == Some(Implied::HalfAnswered) => {
             Some(format!("fewer than half of the requests succeeded: {shown}"))
+        }
+        (Kind::Unavailable, _) if *implied == Some(Implied::FewErrors) => {
+            Some(format!("too many requests failed: {shown}"))
         }
         (Kind::Unavailable, _) => Some(format!("requests never succeeded in a stage of the load: {shown}")),
         (_, Some((fault, at_s))) => {

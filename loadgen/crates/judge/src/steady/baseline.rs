@@ -114,6 +114,11 @@ impl Count {
         Self { all: self.all + other.all, bad: self.bad + other.bad }
     }
 
+    /// Whether its share is above a limit beyond chance.
+    pub fn is_above(self, limit: f64) -> bool {
+        -evidence(self, limit) >= Confidence::High.evidence()
+    }
+
     /// Whether its share is higher than the other's beyond chance, by a likelihood-ratio test.
     pub(crate) fn exceeds(self, other: Self) -> bool {
         let pooled = self.plus(other).share();

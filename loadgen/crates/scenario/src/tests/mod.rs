@@ -52,7 +52,7 @@ images = "photos"
 
 [pass]
 history = ["no_lost_ack", "quota", "converged", "linearizable", "one_leader_a_term", "stale_reads", "refusals", "sessions", "inbox", "transfers", "stories"]
-implied = ["every_stage", "recovered", "half_answered", "whole_history", "in_time"]
+implied = ["every_stage", "recovered", "half_answered", "few_errors", "whole_history", "in_time"]
 limits = [
 ]
 "#

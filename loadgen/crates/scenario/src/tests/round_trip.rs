@@ -232,7 +232,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
                 pass: Pass {
                     history,
                     limits,
-                    implied: Implied::ALL[seed as usize % 6..].to_vec(),
+                    implied: Implied::ALL[seed as usize % 7..].to_vec(),
                     error_tolerance: (seed % 2 == 0).then_some(0.05),
                     latency_tolerance: (seed % 3 == 0).then_some(2.5),
                 },

@@ -1,0 +1,40 @@
+//! What a load test tolerates if its scenario says nothing.
+
+use evaluation_synthetic::load_test::LoadTest;
+use loadgen_record::read::RunDirectory;
+
+use crate::{assessment::assess, verdict::Verdict};
+
+/// Twenty seconds, in which this share of the requests is refused from some time on.
+fn refusing(share: f64, from_s: u32, test: LoadTest) -> RunDirectory {
+    let starts = (5 * from_s..100).map(|fifth| f64::from(fifth) / 5.0);
+    let refusals = starts.map(|at_s| (at_s, at_s + share / 5.0)).collect();
+    let folder = tempfile::tempdir().unwrap();
+    LoadTest { rate: 1000, seconds: 20, refusals, ..test }.write(folder.path());
+    RunDirectory::open(folder.path()).unwrap()
+}
+
+fn verdict(run: &RunDirectory) -> Verdict {
+    assess(run).judgement.verdict
+}
+
+#[test]
+fn errors_without_a_fault_fail_unless_they_are_few_or_allowed() {
+    let mut run = refusing(0.05, 0, LoadTest::default());
+    assert!(assess(&run).judgement.reasons[0].starts_with("too many requests failed"));
+    assert_eq!(verdict(&run), Verdict::Fail);
+    assert_eq!(verdict(&refusing(0.01, 0, LoadTest::default())), Verdict::Pass);
+    let limited = LoadTest { limits: vec!["success_rate >= 90%"], ..LoadTest::default() };
+    assert_eq!(verdict(&refusing(0.05, 0, limited)), Verdict::Pass);
+    run.scenario.load.stages[0].rate_from = 1.0;
+    assert_eq!(verdict(&run), Verdict::Pass, "a sweep may overload on purpose");
+}
+
+#[test]
+fn errors_that_begin_with_a_fault_and_last_fail() {
+    let killed = || LoadTest { faults: vec![(5.0, 6.0)], ..LoadTest::default() };
+    let assessment = assess(&refusing(0.25, 6, killed()));
+    assert!(assessment.failures().any(|finding| finding.signature() == "not_recovered/steady/list"));
+    assert_eq!(verdict(&refusing(0.25, 0, killed())), Verdict::Pass, "they were there before");
+    assert_eq!(verdict(&refusing(0.05, 6, killed())), Verdict::Pass, "they are within the tolerance");
+}
