@@ -5,10 +5,7 @@ use std::collections::BTreeSet;
 
 use evaluation_analysis::inference::more_runs;
 
-use super::{
-    estimates::{ALPHA, DOUBTED_P},
-    pairs::Whole,
-};
+use super::{estimates::ALPHA, pairs::Whole, row::DOUBTED_P};
 use crate::runs::Run;
 
 /// The findings about limits.

@@ -12,8 +12,9 @@ use rand_chacha::ChaCha8Rng;
 use super::{
     Finding, Limits, Looks, Row,
     broken::{blind, broken, broken_by},
-    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, estimates, is_exact},
+    estimates::{ALPHA, MIN_FAULTS, MIN_RUNS, estimates, is_exact, may_hide},
     pairs::{Pair, Whole, is_alternating, unlike},
+    row::DOUBTED_P,
 };
 use crate::runs::{Metric, Profile, Run, SHORTEST_MS, facts::Difference, remarks};
 
@@ -212,6 +213,13 @@ pub(crate) fn decide(
     for row in of(Finding::Undecided).filter(|_| in_turns) {
         let is_worse = row.worse.low > 0.0 || (row.excess() > 0.0 && row.worse.p < DOUBTED_P);
         match limits.requires(&row.metric) || is_worse || (is_median(row) && !has_latency) {
+            // The whole interval is beyond the limit, and only pairs are lacking.
+            true if row.worse.low > row.metric.worsening_by(row.limit)
+                && disturbed.is_none()
+                && whole.len() < MIN_RUNS =>
+            {
+                blocks.push(row.sentence())
+            }
             true => doubts.push(row.sentence()),
             false => notes.push(format!("{}. It is too noisy to affect the verdict", row.sentence())),
         }
@@ -219,7 +227,8 @@ pub(crate) fn decide(
     let verdict = Verdict::of(!failures.is_empty(), !doubts.is_empty() || !blocks.is_empty());
     let can_pass = failures.is_empty() && blocks.is_empty();
     // An early pass must not hide what further pairs could show, such as a rare, slow request.
-    let has_hint = rows.iter().any(Row::is_suspect) || elections[1] > elections[0];
+    let has_hint =
+        rows.iter().any(|row| row.is_suspect() || may_hide(row, &whole)) || elections[1] > elections[0];
     let is_clear = verdict == Verdict::Fail || (verdict == Verdict::Pass && !has_hint);
     let leading = of(Finding::Regressed).chain(of(Finding::Undecided)).chain(of(Finding::Holds)).next();
     let worst = leading.and_then(|row| worst(&whole, row));

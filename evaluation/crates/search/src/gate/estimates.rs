@@ -6,13 +6,14 @@ use evaluation_analysis::inference::{Estimate, MIN_PAIRS, Sample, centre, quanti
 use loadgen_record::statistics::{Distribution, milliseconds};
 use rand::Rng;
 
-use super::pairs::{Pair, Whole};
+use super::{
+    pairs::{Pair, Whole},
+    row::Row,
+};
 use crate::runs::{Metric, Quantile, Run, SHORTEST_MS, Time};
 
 /// The total probability of a false alarm, for all metrics, scenarios and looks together.
 pub(super) const ALPHA: f64 = 0.01;
-/// More elections or broken limits are doubted if chance explains them less often than this.
-pub(super) const DOUBTED_P: f64 = 0.05;
 /// Fewer pairs do not show how much runs differ from one another.
 pub(crate) const MIN_RUNS: usize = 8;
 /// Minimum number of faults on each side for the median and for the 99th percentile of outages.
@@ -100,6 +101,21 @@ pub(super) fn estimates(pairs: &Whole<'_>, random: &mut impl Rng) -> Vec<Compare
         }
     }
     found
+}
+
+/// Whether the runs' own values hint at what a row's estimate leaves out: a median that a minority of the requests moves, or a
+/// process that needs much more in some of its starts. A single slow run is usual on a noisy machine.
+pub(super) fn may_hide(row: &Row, pairs: &Whole<'_>) -> bool {
+    let metric = &row.metric;
+    let worse = pairs
+        .iter()
+        .filter_map(|(_, [base, head])| Some(metric.worsening(base.value(metric)?, head.value(metric)?)));
+    let (worse, most) = (Vec::from_iter(worse), metric.worsening_by(row.limit));
+    match metric {
+        Metric::Median(..) => centre(&worse).is_some_and(|by_run| by_run.value > most),
+        Metric::Tail | Metric::Faults(..) => false,
+        _ => worse.iter().any(|worse| *worse > most + std::f64::consts::LN_2),
+    }
 }
 
 /// A more exact estimate of a median's change than `by_run`, if the runs were made at once: each request is compared with its

@@ -3,8 +3,10 @@
 use evaluation_analysis::inference::Estimate;
 use loadgen_record::quantity::percent;
 
-use super::estimates::DOUBTED_P;
 use crate::runs::Metric;
+
+/// A worse figure is doubted if chance explains it less often than this.
+pub(super) const DOUBTED_P: f64 = 0.05;
 
 /// The result for one metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -113,3 +113,11 @@ fn a_median_that_a_few_requests_move_still_regresses() {
     let decision = regress(&by_request(|due| [55, 45].map(|hits| if due < hits { 1.0 } else { 10.0 })));
     assert!(decision.reasons[0].starts_with("seal.p50 is worse by +900.0 %"), "{:?}", decision.reasons);
 }
+
+#[test]
+fn a_head_that_needs_much_more_in_some_of_its_starts_does_not_pass_early() {
+    let memory = |run: usize, is_head| if is_head && run / 2 % 4 == 3 { 300.0 } else { 100.0 };
+    let decision =
+        regress(&pairs(24, |run, is_head| vec![(SEAL, 4.0), (Metric::Memory, memory(run, is_head))]));
+    assert_eq!((decision.verdict, decision.pairs), (Verdict::Inconclusive, 24));
+}
