@@ -110,7 +110,7 @@ pub enum Symptom<'a> {
     Panic(&'a str),
     /// A test command has failed or timed out.
     Command {
-        /// When the last earlier success was started; zero if there was none.
+        /// When the last success was started that had ended before this execution; zero if there was none.
         last_success: Duration,
     },
     /// A flow has polled in vain until its deadline.

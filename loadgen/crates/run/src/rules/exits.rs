@@ -45,11 +45,13 @@ pub(super) fn record(ledger: &mut Ledger, commands: &[Command], faults: &[Hit]) 
         let key = (Source::Command, &*command.job.name, Modality::Always);
         let own = executions_of(ledger, command);
         let is_missing = never_started(&own);
-        let (mut others, mut last_success) = (Vec::new(), Duration::ZERO);
+        // Executions overlap, so a success only counts for those that began after its end.
+        let (mut others, mut successes) = (Vec::new(), vec![(f64::NEG_INFINITY, Duration::ZERO)]);
         for one in &own {
+            let latest = |at_s: f64| successes[successes.partition_point(|(to_s, _)| *to_s <= at_s) - 1].1;
             match one.ending {
-                Ending::Ok => last_success = last_success.max(since_start(one.from_s)),
-                _ => others.push(((*one).clone(), last_success)),
+                Ending::Ok => successes.push((one.to_s, latest(f64::INFINITY).max(since_start(one.from_s)))),
+                _ => others.push(((*one).clone(), latest(one.from_s))),
             }
         }
         let passes = (own.len() - others.len()) as u64;

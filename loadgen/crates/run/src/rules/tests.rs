@@ -32,6 +32,7 @@ fn a_fault_explains_an_exit_until_the_system_has_recovered() {
         (&[(9.5, 1), (30.0, 0)], false, Status::Fail),
         (&[(19.0, 0), (24.0, 1), (26.0, 0)], true, Status::Pass),
         (&[(21.0, 0), (24.0, 1)], true, Status::Fail),
+        (&[(21.0, 0), (21.5, 1)], true, Status::Pass),
         (&[(40.0, 1), (50.0, 0)], true, Status::Pass),
         (&[(12.0, 1)], true, Status::Inconclusive),
         (&[(1.0, 127)], true, Status::Inconclusive),

@@ -57,7 +57,7 @@ pub struct Commands {
     pub concurrency: u32,
     /// Whether they may fail during a fault, if the scenario says so.
     pub may_fail: Option<bool>,
-    /// How long after its heal a fault explains a failure.
+    /// How long the system gets after the last heal, before `finally_` commands run.
     pub recovery: Duration,
     /// How long they may go on after the load.
     pub grace: Duration,
