@@ -66,8 +66,8 @@ pub fn leaks(run: &RunDirectory) -> Vec<Growth> {
         let growth = find(run, node, NodeResource::OpenFiles, series)?;
         let (end_s, last) = growth.last;
         // A request may hold a connection to every node.
-        let in_use =
-            (most_in_flight(run, end_s) * run.manifest.nodes.len().max(2) + kept_by_users(run)) as f64;
+        let in_use = (most_in_flight(run, end_s) * run.manifest.nodes.len().max(2)
+            + kept_by_users(run, growth.span_s())) as f64;
         let count =
             |kind| run.events.iter().filter(|event| event.event == kind && event.completed_s < end_s).count();
         let is_healed = count(EventKind::Heal) >= count(EventKind::Fault);
@@ -76,18 +76,20 @@ pub fn leaks(run: &RunDirectory) -> Vec<Growth> {
     resources.node_ids().into_iter().filter_map(of_node).collect()
 }
 
-/// The connections that simulated users keep open: each has its own, like a browser, unless the load has only single requests.
-fn kept_by_users(run: &RunDirectory) -> usize {
+/// The connections that simulated users may have opened and kept in some time: each has its own, like a browser, unless the load has only single requests.
+fn kept_by_users(run: &RunDirectory, (from_s, to_s): (f64, f64)) -> usize {
     let (load, cluster) = (&run.scenario.load, &run.scenario.cluster);
     let has_login = cluster
         .http_requests()
         .is_some_and(|requests| requests.values().any(|request| request.saved().next().is_some()));
     let shares = cluster.client().and_then(|client| client.http.shares_connections);
     if shares.unwrap_or(load.flows.is_empty() && !has_login) {
-        0
-    } else {
-        run.rows().len().min(load.clients as usize)
+        return 0;
     }
+    let arrivals = |at_s| run.rows().due_before(at_s) as f64 / load.requests_per_arrival();
+    // Each arrival goes to a random user, so this many had not connected yet.
+    let users = f64::from(load.clients);
+    (users * (-arrivals(from_s) / users).exp()).min(arrivals(to_s) - arrivals(from_s)).ceil() as usize
 }
 
 /// The most requests that nodes may have held at once before some time. Connection pools grow to that size.

@@ -38,12 +38,26 @@ pub(crate) fn unsteady(run: &RunDirectory) -> Vec<Unsteady> {
 }
 
 /// Whether the end of the load comes long enough after the last heal, and has no higher rate than the time before the first fault.
+/// A rate limit or a quota may run out with or without a fault.
 fn is_comparable(run: &RunDirectory) -> bool {
     let rate = |at_s: f64| run.scenario.load.rate_at(Duration::from_secs_f64(at_s.max(0.0)));
     faults_s(run).is_some_and(|(first_s, healed_s)| {
+        let before = rate(first_s).min(rate(baseline_from_s(run, first_s)));
         let (from_s, end_s) = (healed_s.midpoint(run.end_s()), run.end_s());
-        end_s - from_s >= DECIDING_S && rate(from_s).max(rate(end_s - 1e-3)) <= rate(first_s)
-    })
+        end_s - from_s >= DECIDING_S && rate(from_s).max(rate(end_s - 1e-3)) <= before
+    }) && run.statuses.iter().all(|row| row.status != 429)
+}
+
+/// When the baseline begins, s: after the warm-up, if that leaves enough time before the first fault.
+fn baseline_from_s(run: &RunDirectory, first_s: f64) -> f64 {
+    let warm_s = run
+        .phases()
+        .warmups()
+        .iter()
+        .map(|(_, to_s)| *to_s)
+        .filter(|to_s| first_s - to_s >= DECIDING_S)
+        .fold(0.0, f64::max);
+    warm_s.max(first_s - COMPARED_S)
 }
 
 fn beyond_defaults(run: &RunDirectory) -> Vec<Unsteady> {
@@ -87,7 +101,7 @@ fn compare(run: &RunDirectory, tolerance: impl Fn(OperationId) -> Option<Toleran
     kinds.retain(|kind| sent.contains(kind));
     let (end_s, timeout) = (run.end_s(), run.scenario.load.timeout);
     // What was still in flight at the first fault says nothing about the time before it.
-    let before = answers(run, (first_s - COMPARED_S).max(0.0), first_s, first_s);
+    let before = answers(run, baseline_from_s(run, first_s), first_s, first_s);
     let after =
         answers(run, healed_s.midpoint(end_s).max(end_s - COMPARED_S).min(end_s), end_s, f64::INFINITY);
     let found = kinds.into_iter().filter_map(|kind| {

@@ -26,6 +26,8 @@ fn errors_without_a_fault_fail_unless_they_are_few_or_allowed() {
     assert_eq!(verdict(&refusing(0.01, 0, LoadTest::default())), Verdict::Pass);
     let limited = LoadTest { limits: vec!["success_rate >= 90%"], ..LoadTest::default() };
     assert_eq!(verdict(&refusing(0.05, 0, limited)), Verdict::Pass);
+    let others = LoadTest { limits: vec!["item.success_rate >= 50%", "ok >= 1"], ..LoadTest::default() };
+    assert_eq!(verdict(&refusing(0.05, 0, others)), Verdict::Fail);
     run.scenario.load.stages[0].rate_from = 1.0;
     assert_eq!(verdict(&run), Verdict::Pass, "a sweep may overload on purpose");
 }

@@ -177,19 +177,37 @@ fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &St
 /// Whether nothing in a scenario allows errors: a fault, a limit on them, a rate that changes in order to overload the system, or
 /// operations that can conflict.
 pub(super) fn expects_few_errors(scenario: &Scenario) -> bool {
-    let has_limit = scenario
-        .pass
-        .limits
-        .iter()
-        .any(|limit| matches!(limit.metric, Metric::SuccessRate | Metric::Count(_)));
+    let has_limit = has_limit_on_errors(scenario, None);
     let stages = scenario.load.stages.iter().filter(|stage| !stage.warmup);
     let rates = Vec::from_iter(stages.flat_map(|stage| [stage.rate_from, stage.rate_to]));
     let is_steady = rates.windows(2).all(|pair| pair[0] == pair[1]);
     scenario.cluster.has_named_requests() && scenario.faults.is_empty() && !has_limit && is_steady
 }
 
+/// Whether the scenario limits the errors of this kind of request, or with `None` those of all.
+fn has_limit_on_errors(scenario: &Scenario, kind: Option<OperationId>) -> bool {
+    // Requests of a flow fail with it.
+    let covers = |named: Option<OperationId>| {
+        let steps = named.and_then(|flow| scenario.load.flows.get(&flow)).map_or(&[][..], |flow| &flow.steps);
+        named == kind || kind.is_some_and(|kind| steps.contains(&kind))
+    };
+    scenario.pass.limits.iter().any(|limit| {
+        covers(limit.operation)
+            && matches!(
+                limit.metric,
+                Metric::SuccessRate | Metric::Count(OutcomeKind::Failed | OutcomeKind::Unknown)
+            )
+    })
+}
+
 pub(super) fn few_errors(run: &RunDirectory, stalls: &Stalls) -> Condition {
-    let all = shares(run.rows_after_warmup().filter(|operation| counts(operation, stalls)))[&None];
+    let each = shares(run.rows_after_warmup().filter(|operation| counts(operation, stalls)));
+    let unlimited =
+        each.into_iter().filter(|(kind, _)| kind.is_some() && !has_limit_on_errors(&run.scenario, *kind));
+    let all = unlimited.fold(Share::default(), |sum, (_, one)| Share {
+        ok: sum.ok + one.ok,
+        offered: sum.offered + one.offered,
+    });
     let errors = Count { all: all.offered, bad: all.offered - all.ok };
     Condition {
         holds: !errors.is_above(FEW_ERRORS),

@@ -76,12 +76,8 @@ impl Evidence<'_> {
     }
 
     fn local_error(&self) -> Option<String> {
-        let error = self.error?.to_lowercase();
         let has_queue = self.figures.p50_ms? > 2.0 * self.unloaded_ms? + TIMER_MS;
-        LOCAL_ERRORS
-            .iter()
-            .find(|(text, _)| !has_queue && error.contains(text))
-            .map(|(_, why)| (*why).to_owned())
+        lack(self.error?).filter(|_| !has_queue)
     }
 
     /// Whether the system refused requests, which no delay explains.
@@ -111,6 +107,12 @@ impl Evidence<'_> {
             )
         })
     }
+}
+
+/// What the load generator has lacked, if a request had this error of the operating system.
+pub(super) fn lack(error: &str) -> Option<String> {
+    let error = error.to_lowercase();
+    LOCAL_ERRORS.iter().find(|(text, _)| error.contains(text)).map(|(_, why)| (*why).to_owned())
 }
 
 #[cfg(test)]

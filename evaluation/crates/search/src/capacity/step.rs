@@ -64,6 +64,11 @@ fn outcome(
     }
     let interrupted =
         assessment.finding(Kind::Incomplete).and_then(|finding| finding.evidence.first().cloned());
+    // A load generator without ports or descriptors ends its run.
+    let lack = || assessment.errors.iter().find_map(|error| bottleneck::lack(&error.example));
+    if let Some(why) = interrupted.as_ref().and_then(|_| lack()) {
+        return (Outcome::Generator, Some(why));
+    }
     if let Some(why) = interrupted.or_else(|| inactive_fault(run, assessment)) {
         return (Outcome::Invalid, Some(why));
     }

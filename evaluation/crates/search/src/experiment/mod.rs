@@ -160,7 +160,15 @@ fn run_missing(folder: &Path, index: &mut Index, run_settings: &RunSettings) -> 
         let settings = escape::line(&table::name(&index.runs[place].settings));
         let left = humantime::format_duration(left);
         console::remark(format_args!("run {} of {count}: {settings}; about {left} left", place + 1));
-        let scenario = index.runs[place].scenario()?;
+        let mut scenario = index.runs[place].scenario()?;
+        // A sweep overloads the system on purpose.
+        if index.runs[place]
+            .settings
+            .keys()
+            .any(|key| key.starts_with("load.stages") || key == "load.clients")
+        {
+            scenario.pass.implied.retain(|implied| *implied != loadgen_scenario::Implied::FewErrors);
+        }
         let mut options = RunOptions {
             retention: Retention::keep_if(run_settings.keep_data),
             watch: run_settings.watch.clone(),
