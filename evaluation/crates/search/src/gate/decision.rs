@@ -218,7 +218,7 @@ pub(crate) fn decide(
                 && disturbed.is_none()
                 && whole.len() < MIN_RUNS =>
             {
-                blocks.push(row.sentence())
+                blocks.push(row.sentence());
             }
             true => doubts.push(row.sentence()),
             false => notes.push(format!("{}. It is too noisy to affect the verdict", row.sentence())),

@@ -72,11 +72,11 @@ pub(super) fn competition(pair: [&Run; 2]) -> Option<Reason> {
 /// Whether the runs that were made `together` show competition for something that no sample shows, such as a disk, a lock or the
 /// CPU time of a database. Noise does not hit every run, so the best one counts.
 pub(super) fn is_worse_together(alone: &[Run; 2], together: &[Vec<Run>; 2]) -> bool {
+    let median = |run: &Run| run.value(&Metric::MedianOfAll);
     // One point more keeps a few errors from counting as a multiple of none.
     let errors = |run: &Run| Some(101.0 - run.value(&Metric::Answered)?);
-    let figures: [&dyn Fn(&Run) -> Option<f64>; 2] = [&|run| run.value(&Metric::MedianOfAll), &errors];
     alone.iter().zip(together).filter(|(_, runs)| runs.len() >= MIN_PAIRS).any(|(alone, runs)| {
-        figures.iter().any(|of| {
+        [median, errors].iter().any(|of| {
             let best = runs.iter().filter_map(of).reduce(f64::min);
             best.zip(of(alone)).is_some_and(|(best, alone)| best > WORSE_TOGETHER * alone)
         })
