@@ -344,7 +344,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
             }
             let mut options = run.into_options(all.only()?)?;
             let data = options.retention.hold();
-            match loadgen_cli::execute(options, RESEED) {
+            match loadgen_cli::control::execute_with_control(options, RESEED) {
                 Ok(Recorded { folder, .. }) => {
                     let folder_name = escape::line(&folder.display().to_string());
                     let held = data.folders();

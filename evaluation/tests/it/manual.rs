@@ -52,24 +52,14 @@ fn the_page_of_rules_is_up_to_date() {
 
 #[test]
 fn the_page_of_excuses_is_up_to_date() {
-    use loadgen_judge::excuses::{Bound, EXCUSES, Effect, Scope};
+    use loadgen_judge::excuses::{EXCUSES, Effect};
 
     let mut body = "For these reasons, something that looks like a failure does not fail a run. The first one that applies counts. What is \
                     *expected* is listed in the report, and the run can pass. A *doubt* is reported as a finding, and the \
-                    [verdict](verdict.md) is inconclusive.\n\n| excuse | effect | needs a fault on | until | applies if |\n| --- | --- | --- | --- | --- |\n".to_owned();
+                    [verdict](verdict.md) is inconclusive.\n\n| excuse | effect | until | applies if |\n| --- | --- | --- | --- |\n".to_owned();
     for excuse in EXCUSES {
         let effect = if excuse.effect == Effect::Expected { "expected" } else { "doubt" };
-        let scope = match excuse.scope {
-            Scope::Own => "that member",
-            Scope::Other => "another member",
-            Scope::Any => "any member",
-            Scope::NoFault => "",
-        };
-        let until = match excuse.bound {
-            Bound::AfterHeal(time) => format!("{} s after the heal", time.as_secs()),
-            Bound::Until(event) => event.to_owned(),
-        };
-        body += &format!("| `{}` | {effect} | {scope} | {until} | {} |\n", excuse.name, excuse.about);
+        body += &format!("| `{}` | {effect} | {} | {} |\n", excuse.name, excuse.until, excuse.about);
     }
     generated("excuses", "Excuses", "the table in `loadgen/crates/judge`", &body);
 }

@@ -1,6 +1,6 @@
 //! Where the way in which a run was made may distort its figures or its verdict.
 
-use loadgen_judge::{excuses, search::exits_to_control};
+use loadgen_judge::excuses;
 use loadgen_record::{DIRECT, limit::was_overloaded, read::RunDirectory};
 use loadgen_scenario::{Driver, Scenario, fault::Capability};
 
@@ -8,8 +8,6 @@ const POWER_CUT_CLOSES: &str = "a power cut may close the connections of these n
                                 node.network = \"isolated\" prevents that";
 const BUSY_MACHINE: &str = "this machine had no CPU time left, and this run cannot tell whether the system or other programs used it; \
                             if a limit is exceeded, repeat the run on a quiet machine";
-const COINCIDING_EXIT: &str = "a member has exited after a fault, and this run cannot tell whether that was the cause; repeat it with \
-                               --no-faults, where any exit is a crash";
 
 /// Those that apply to a run.
 pub fn of(run: &RunDirectory) -> impl Iterator<Item = String> {
@@ -19,7 +17,6 @@ pub fn of(run: &RunDirectory) -> impl Iterator<Item = String> {
     let all = [
         of_driver(&run.scenario, &run.manifest.driver, run.manifest.links.as_deref()),
         is_busy.then_some(BUSY_MACHINE),
-        exits_to_control(&run.excused).map(|_| COINCIDING_EXIT),
     ];
     all.into_iter().flatten().map(str::to_owned)
 }
@@ -35,7 +32,7 @@ fn of_driver(scenario: &Scenario, driver: &str, links: Option<&str>) -> Option<&
 #[cfg(test)]
 mod tests {
     use evaluation_synthetic::SyntheticRun;
-    use loadgen_record::{MachineMetric, MachineSample, PROXIED, excused::Excused};
+    use loadgen_record::{MachineMetric, MachineSample, PROXIED};
 
     use super::*;
 
@@ -64,24 +61,6 @@ mod tests {
             let metric = MachineMetric::CpuPressurePercent;
             let sample = |at| MachineSample { from_s: at, to_s: at + 1.0, metric, value };
             run.machine = (0..run.end_s() as u32).map(f64::from).map(sample).collect();
-            assert_eq!(Vec::from_iter(of(&run)), expected);
-        }
-    }
-
-    #[test]
-    fn a_run_says_that_an_exit_may_only_have_coincided_with_its_fault() {
-        for (excuse, expected) in [("disk_error", &[][..]), ("lost_connection", &[COINCIDING_EXIT])] {
-            let mut run = SyntheticRun::leader_kill().run();
-            run.excused.push(Excused {
-                excuse: excuse.to_owned(),
-                source: None,
-                subject: "n2".to_owned(),
-                node: Some(2),
-                count: 1,
-                at_s: 11.0,
-                fault: Some(0),
-                detail: String::new(),
-            });
             assert_eq!(Vec::from_iter(of(&run)), expected);
         }
     }

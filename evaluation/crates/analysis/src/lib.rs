@@ -14,7 +14,6 @@ pub mod growth;
 pub mod heat_map;
 pub mod inference;
 pub mod knee;
-pub mod lasting;
 pub mod limit;
 pub mod load;
 

@@ -239,7 +239,6 @@ pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
         .chain(run.traffic.warnings())
         .chain(busy)
         .chain(cut_off)
-        .chain(evaluation_analysis::lasting::warnings(run))
         .chain(evaluation_analysis::caveats::of(run))
         .collect()
 }

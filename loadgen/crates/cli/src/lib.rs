@@ -2,6 +2,7 @@
 
 mod calls;
 mod compose;
+pub mod control;
 mod end;
 pub mod examples;
 mod faults;
@@ -221,7 +222,7 @@ pub struct Recorded {
 /// When there is nothing to judge.
 pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -> Result<PathBuf, Failure> {
     let options = args.into_options(scenario).map_err(Failure::Unusable)?;
-    Ok(execute(options, reseed)?.folder)
+    Ok(control::execute_with_control(options, reseed)?.folder)
 }
 
 /// Carries out a run. The first Ctrl-C ends the load and keeps the recordings, the second

@@ -15,7 +15,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{HistoryCheck, OperationId, Scenario};
 
-use crate::Member;
+use crate::{Member, control::Control};
 
 /// A fault that was injected.
 #[derive(Debug, Clone)]
@@ -134,7 +134,7 @@ pub struct Observations<'a> {
     pub last_words: BTreeMap<u64, LastWords>,
     /// The start and the trials.
     pub trials: &'a [TrialRecord],
-    /// All that did not work after the last trial, or after the last heal of a run without trials.
+    /// All that did not work after the last trial.
     pub unsteady: Vec<Unsteady>,
     /// The user's own rules.
     pub properties: &'a [Property],
@@ -166,6 +166,8 @@ pub struct Observations<'a> {
     pub unasked_limits: Vec<&'a str>,
     /// The leaks.
     pub leaks: Vec<Leak>,
+    /// The control, if one was asked for.
+    pub control: Option<Control<'a>>,
 }
 
 impl<'a> Observations<'a> {
@@ -212,6 +214,7 @@ impl<'a> Observations<'a> {
             limits: &[],
             unasked_limits: Vec::new(),
             leaks: Vec::new(),
+            control: None,
         }
     }
 

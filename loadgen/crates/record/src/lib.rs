@@ -118,6 +118,10 @@ pub mod file {
     pub const FLOW_DURATIONS: &str = "flow-durations.bin";
     /// How long writes spent in each stage: [`super::StageSample`].
     pub const STAGES: &str = "stages.csv";
+    /// The run directory of the control without faults, if one was needed.
+    pub const CONTROL: &str = "control";
+    /// Why that could not be made.
+    pub const CONTROL_ERROR: &str = "control-error.txt";
     /// The directory of each node at the end: [`super::Readback`].
     pub const READBACK: &str = "readback.bin";
 }

@@ -132,6 +132,7 @@ pub(crate) async fn load(
                 rules,
                 supervisor,
                 has_deadlines,
+                start,
                 period: Default::default(),
             };
             let course = Box::pin(

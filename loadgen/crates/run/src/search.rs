@@ -1,12 +1,13 @@
 //! What a search, such as a hunt, sees of a run in progress, and how it steers that.
 
-use std::{fmt::Debug, path::Path};
+use std::{collections::BTreeMap, fmt::Debug, path::Path, time::Duration};
 
 use loadgen_cluster::{
     Cluster,
     compose::{MissingPart, Part},
 };
 pub use loadgen_data::Learned;
+use loadgen_judge::service::Answers;
 use loadgen_record::{
     calls::CallCount, file_operations::FileOperationCount, properties::Property, trials::TrialRecord,
 };
@@ -23,6 +24,11 @@ pub trait Search: Debug + Send + Sync {
     /// The faults of the next trial; `None` ends the run, whose directory is `run`. Without faults, it is asked again
     /// a little later. This may block.
     fn next_trial(&self, run: &Path, status: Status) -> Option<Vec<Fault>>;
+
+    /// What it knows and allows beyond the scenario.
+    fn terms(&self) -> Terms {
+        Terms::default()
+    }
 
     /// A fault that it has chosen has just been injected.
     fn hear_injected(&self) {}
@@ -42,6 +48,17 @@ pub trait Search: Debug + Send + Sync {
     fn hear_learned(&self, _: Result<Learned, String>) {}
 }
 
+/// What a search tells a run whose trials it chooses.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Terms {
+    /// For how long the system is watched at least before the first fault.
+    pub warm_up: Duration,
+    /// The answers of controls to the requests that change with the age of the system, by name.
+    pub controlled: BTreeMap<String, Answers>,
+    /// For how long the run may gather answers after its last trial; `None` for as long as it takes.
+    pub closing: Option<Duration>,
+}
+
 /// A system in its steady state.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Status {
@@ -53,6 +70,10 @@ pub struct Status {
     pub errors: u64,
     /// How long the load has lasted, s.
     pub elapsed_s: f64,
+    /// About how long it takes to see that every request works, s.
+    pub closing_s: f64,
+    /// How long a control of the exits so far would have to be, s.
+    pub control_s: Option<f64>,
     /// Whether there is a rule that only the end of the run can evaluate, such as an `eventually_` command.
     pub has_last_rules: bool,
     /// What faults can hit now.

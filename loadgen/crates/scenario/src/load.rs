@@ -158,6 +158,30 @@ impl Load {
         self.stages.iter().map(|stage| stage.length).sum()
     }
 
+    /// Cuts the stages off after this time, or lets the last rate go on until then.
+    pub fn end_after(&mut self, length: Duration) {
+        let mut left = length;
+        self.stages.retain_mut(|stage| {
+            let kept = stage.length.min(left);
+            if kept < stage.length {
+                stage.rate_to =
+                    stage.rate_from + (stage.rate_to - stage.rate_from) * kept.div_duration_f64(stage.length);
+            }
+            (stage.length, left) = (kept, left.saturating_sub(kept));
+            !kept.is_zero()
+        });
+        // A load has a stage that is measured.
+        let is_warmup = self.stages.iter().all(|stage| stage.warmup);
+        if let Some(&Stage { rate_to, .. }) = self.stages.last().filter(|_| is_warmup || !left.is_zero()) {
+            self.stages.push(Stage {
+                length: left.max(Duration::from_secs(1)),
+                rate_from: rate_to,
+                rate_to,
+                warmup: false,
+            });
+        }
+    }
+
     /// The stage at the time `at` from the start of the first one, and how long it has lasted then; `None` if all
     /// stages are over.
     pub fn stage_at(&self, at: Duration) -> Option<(&Stage, Duration)> {

@@ -3,7 +3,7 @@
 use loadgen_record::{limit::Stalls, read::RunDirectory};
 
 use super::{
-    Again, DECIDING_S, Elect, Failover, Recover, Stretch,
+    DECIDING_S, Elect, Failover, Recover, Stretch,
     catch_up::Progress,
     disturbance::Disturbances,
     impact::{End, Exposed},
@@ -318,11 +318,6 @@ fn figures(
         recover_doubt_ms: (most_s.max(start) - least_s.max(start)) * 1e3,
         impact: impact.map(|to_s| (from_s, to_s)),
         settle,
-        again: fault.healed_s.map_or(Again::NotSeen, |healed_s| match healed_in_time_s {
-            None if by_fault => Again::NotSeen,
-            None => service.answered_late(healed_s),
-            Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
-        }),
         settled_s,
         lost_work: lost_by_operation.values().sum(),
         lost_by_operation,

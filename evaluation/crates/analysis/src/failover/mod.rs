@@ -90,8 +90,6 @@ pub struct Failover {
     /// also if it was
     /// healed only after the load had ended.
     pub settle: Recover,
-    /// Whether users were answered as reliably as before after the healing, however slowly.
-    pub again: Again,
     /// When the fault was healed and service was good again after that, s: the beginning of the first good second.
     /// `None` if that
     /// did not happen before the next fault or the end of the load.
@@ -335,19 +333,6 @@ impl Elect {
     fn unseen_ms(self) -> f64 {
         if let Self::After { unseen_ms, .. } = self { unseen_ms } else { 0.0 }
     }
-}
-
-/// Whether users were answered after a fault was healed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Again {
-    /// They were answered as reliably as before or, if nothing is known of before, all but a few were answered. If the
-    /// fault was
-    /// healed only after the load had ended: a user who was still waiting was answered.
-    Answered,
-    /// No answers were seen.
-    NotSeen,
-    /// There were no more requests.
-    NobodyAsked,
 }
 
 /// The time from a fault, or from its healing, until service is about as good as before.

@@ -14,7 +14,7 @@ use loadgen_record::{
 use loadgen_scenario::OperationId;
 
 use super::{
-    Again, Gap,
+    Gap,
     answers::Answers,
     recovery::{SLOWER, Waits},
 };
@@ -81,13 +81,13 @@ impl Period {
 
 impl Test {
     /// Whether all operations together pass, and each kind that was asked for.
-    fn passes(self, period: &Period, before: Option<&Period>) -> bool {
+    fn passes(self, period: &Period, before: &Period) -> bool {
         let kind_passes = |(kind, waits): (&OperationId, &Waits)| {
-            let before = before.and_then(|before| before.by_kind.get(kind));
+            let before = before.by_kind.get(kind);
             let is_known = before.is_some_and(|before| before.answered().len() >= MIN_BEFORE);
             if is_known { self } else { Self::Answered }.holds(waits, before)
         };
-        self.holds(&period.all, before.map(|before| &before.all)) && period.by_kind.iter().all(kind_passes)
+        self.holds(&period.all, Some(&before.all)) && period.by_kind.iter().all(kind_passes)
     }
 
     fn holds(self, waits: &Waits, before: Option<&Waits>) -> bool {
@@ -103,8 +103,7 @@ impl Test {
 /// The parameters of a search: the test, the time to compare with, the origin of the steps, and the end of the search.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Asked {
-    test: Test,
-    before: Option<(f64, f64)>,
+    before: (f64, f64),
     start_s: f64,
     limit_s: f64,
 }
@@ -147,15 +146,12 @@ pub(super) struct Service<'a> {
     pub(super) longest_wait_s: f64,
     /// The last baseline that was used, s, with its operations.
     before: RefCell<Option<(Span, Rc<Period>)>>,
-    /// Cached results of each test.
-    known: RefCell<[Known; 2]>,
+    /// The good seconds that were found.
+    known: RefCell<Known>,
     /// The last search for a bad second, with its result.
     last_bad: Cell<Option<(Sought, f64)>>,
     /// How many seconds were tested.
     pub(super) looks: Cell<u64>,
-    /// When the last operation ended, and the last answered one, s.
-    last_wait_s: f64,
-    last_answer_s: f64,
 }
 
 impl<'a> Service<'a> {
@@ -177,8 +173,6 @@ impl<'a> Service<'a> {
         let mut successes = Sorter::new(run.storage());
         let mut lost = Table::new(run.storage());
         let mut longest_wait_s: f64 = 0.0;
-        let mut last_wait_s = f64::NEG_INFINITY;
-        let mut last_answer_s = f64::NEG_INFINITY;
         for operation in operations {
             let demand = demand(&operation);
             all.add(demand);
@@ -186,9 +180,7 @@ impl<'a> Service<'a> {
                 sweep.add(demand);
             }
             longest_wait_s = longest_wait_s.max(demand.end_s - demand.due_s);
-            last_wait_s = last_wait_s.max(demand.end_s);
             if let Some(done_s) = operation.latency_ns().and(operation.done_s()) {
-                last_answer_s = last_answer_s.max(demand.end_s);
                 successes.push(done_s);
             }
             if operation.latency_ns().is_none_or(|latency| u128::from(latency) > timeout_ns) {
@@ -214,8 +206,6 @@ impl<'a> Service<'a> {
             known: RefCell::default(),
             last_bad: Cell::default(),
             looks: Cell::default(),
-            last_wait_s,
-            last_answer_s,
         }
     }
 
@@ -241,22 +231,9 @@ impl<'a> Service<'a> {
         from_s: f64,
         limit_s: f64,
     ) -> Option<f64> {
-        self.first_second(Test::AsGood, Some(before), (start_s, limit_s), from_s)
-    }
-
-    /// The beginning of the first second between `from_s` and `limit_s` that passes a test, in steps counted from
-    /// `start_s`. Faults
-    /// that are injected at the same time are judged by the same seconds, so the results are cached.
-    fn first_second(
-        &self,
-        test: Test,
-        before: Option<&Baseline>,
-        (start_s, limit_s): (f64, f64),
-        from_s: f64,
-    ) -> Option<f64> {
-        let asked = Asked { test, before: before.map(|b| (b.from_s, b.to_s)), start_s, limit_s };
-        let mut known = self.known.borrow_mut();
-        let known = &mut known[test as usize];
+        // Faults that are injected at the same time are judged by the same seconds, so the results are cached.
+        let asked = Asked { before: (before.from_s, before.to_s), start_s, limit_s };
+        let known = &mut *self.known.borrow_mut();
         if known.asked != Some(asked) {
             *known = Known { asked: Some(asked), found: Vec::new() };
         }
@@ -266,10 +243,10 @@ impl<'a> Service<'a> {
         if let Some((_, second)) = known.found.iter().find(|found| holds(found)) {
             return *second;
         }
-        let before = before.map(|before| self.usual(before));
+        let before = self.usual(before);
         let passes = |second: &f64| {
             self.looks.set(self.looks.get() + 1);
-            test.passes(&self.waits_between(*second, second + SECOND_S), before.as_deref())
+            Test::AsGood.passes(&self.waits_between(*second, second + SECOND_S), &before)
         };
         let second = seconds(start_s, from_s, limit_s).find(passes);
         // A search that began earlier replaces those that it includes.
@@ -303,7 +280,7 @@ impl<'a> Service<'a> {
     fn is_bad_second(&self, before: &Baseline, from_s: f64) -> bool {
         self.looks.set(self.looks.get() + 1);
         let waits = self.waits_between(from_s, from_s + SECOND_S);
-        !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&self.usual(before)))
+        !waits.all.is_empty() && !Test::AsGood.passes(&waits, &self.usual(before))
     }
 
     /// When the last operation between two times was due that was lost in a second in which more were lost than `before`.
@@ -314,7 +291,7 @@ impl<'a> Service<'a> {
             to_s = last_s - SECOND_S;
             self.looks.set(self.looks.get() + 1);
             let second = self.waits_between(to_s.max(from_s), last_s + EPSILON_S);
-            if !Test::Answered.passes(&second, Some(&self.usual(before))) {
+            if !Test::Answered.passes(&second, &self.usual(before)) {
                 return Some(last_s);
             }
         }
@@ -341,40 +318,6 @@ impl<'a> Service<'a> {
             !self.operations.due_between(second, second + SECOND_S).is_empty()
         };
         (0..whole).filter(is_asked).count()
-    }
-
-    /// Whether users were answered again between `from_s` and `limit_s`, after a fault at `start_s`: whether in any
-    /// second they were
-    /// answered as reliably as before, however slowly. If there is less than a second, all of it counts.
-    pub(super) fn answered_again(
-        &self,
-        before: Option<&Baseline>,
-        start_s: f64,
-        (from_s, limit_s): (f64, f64),
-    ) -> Again {
-        if self.operations.due_between(from_s, limit_s).is_empty() {
-            return Again::NobodyAsked;
-        }
-        let is_whole = limit_s - from_s >= SECOND_S + STEP_S;
-        let is_answered = if is_whole {
-            self.first_second(Test::Answered, before, (start_s, limit_s), from_s).is_some()
-        } else {
-            let before = before.map(|before| self.usual(before));
-            Test::Answered.passes(&self.waits_between(from_s, limit_s), before.as_deref())
-        };
-        if is_answered { Again::Answered } else { Again::NotSeen }
-    }
-
-    /// The same for a fault that was healed at `healed_s`, after the load had ended: only users who were still waiting
-    /// count.
-    pub(super) fn answered_late(&self, healed_s: f64) -> Again {
-        if self.last_answer_s > healed_s {
-            Again::Answered
-        } else if self.last_wait_s > healed_s {
-            Again::NotSeen
-        } else {
-            Again::NobodyAsked
-        }
     }
 
     /// How long users waited before a fault. Consecutive faults often have the same baseline, so the last one is

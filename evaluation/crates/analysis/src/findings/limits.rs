@@ -4,7 +4,7 @@ use loadgen_record::read::RunDirectory;
 use loadgen_scenario::{Limit, Metric};
 
 use crate::{
-    failover::{Again, Failover, Recover},
+    failover::{Failover, Recover},
     limit::{LimitReport, Windows},
 };
 
@@ -30,10 +30,9 @@ pub(super) fn unasked<'a>(
 
 /// The fault from which the service did not recover. If it was down for good before, the fault at which that began.
 pub(super) fn unrecovered(failovers: &[Failover]) -> Option<&Failover> {
-    let unanswered = || failovers.iter().filter(|fault| fault.again == Again::NotSeen);
-    unanswered().find(|fault| fault.settle == Recover::Never)?;
-    unanswered()
-        .find(|fault| fault.settle == Recover::Never || fault.stretches().any(|one| one.stretch.is_endless()))
+    let is_endless = |fault: &&Failover| fault.stretches().any(|one| one.stretch.is_endless());
+    let is_unsettled = |fault: &&Failover| fault.settle == Recover::Never;
+    failovers.iter().find(is_endless).or_else(|| failovers.iter().rfind(is_unsettled)).or(failovers.last())
 }
 
 #[cfg(test)]
@@ -45,13 +44,12 @@ mod tests {
     #[test]
     fn a_lasting_outage_belongs_to_the_fault_at_which_it_began() {
         let mut first = crate::failover::analyse(&SyntheticRun::leader_kill().run()).remove(0);
-        (first.again, first.settle) = (Again::NotSeen, Recover::Undecided { seen_ms: 100.0 });
+        first.settle = Recover::Undecided { seen_ms: 100.0 };
         let second = Failover { index: 1, settle: Recover::Never, ..first.clone() };
         let mut faults = [first, second];
         assert_eq!(unrecovered(&faults).unwrap().index, 1);
         let outage = &mut faults[0].unavailable.stretch;
         (outage.open_ended, outage.to_s, outage.next_answer_s) = (true, 45.0, 45.0);
         assert_eq!(unrecovered(&faults).unwrap().index, 0);
-        assert!(unrecovered(&faults[..1]).is_none());
     }
 }

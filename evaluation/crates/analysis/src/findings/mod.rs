@@ -19,7 +19,7 @@ use loadgen_record::{
 
 use crate::{
     failover::{Failover, words::fault_name},
-    growth, lasting,
+    growth,
     limit::LimitReport,
 };
 
@@ -65,8 +65,7 @@ pub fn find(
         problems: problems(run),
         last_words: last_words.collect(),
         trials: &run.trials,
-        unsteady: [run.unsteady.clone(), lasting::unsteady(run)].concat(),
-
+        unsteady: run.unsteady.clone(),
         properties: &run.properties.all,
         panic_in,
         excused: &run.excused,
@@ -82,6 +81,10 @@ pub fn find(
         limits,
         unasked_limits: limits::unasked(run, failovers, limits),
         leaks: leaks.collect(),
+        control: run.control.as_ref().map(|control| match control {
+            Ok(control) => Ok((&**control, find(control, &[], &crate::check::run_all(control), &[]))),
+            Err(why) => Err(&**why),
+        }),
     })
 }
 

@@ -47,8 +47,7 @@ impl Delays<'_> {
         }
         let from_s = fault.impact.map_or(fault.asked_s, |(from_s, _)| from_s);
         let during = self.run.rows().due_between(from_s, fault.until_s + RECOVERED_S);
-        let stalled =
-            during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.discount(o).is_none());
+        let stalled = during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.disturbs(o));
         fault.lost_work.saturating_sub(stalled.count() as u64) as f64
     }
 }

@@ -1,6 +1,5 @@
 //! Evaluates the limits that a scenario sets, and those that it implies.
 
-mod answered;
 mod faults;
 mod implied;
 
@@ -109,8 +108,8 @@ fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
         run.resources().measure(limit).map_or_else(of_load, |measured| compare(limit, measured, false))
     });
     // A long pause of the load generator may also break an implied limit.
-    let stalls = if stalls.locates(LATEST_MS) { stalls.with_doubts() } else { stalls };
-    written.chain(implied::evaluate(run, failovers, &stalls)).collect()
+    let stalls = if stalls.locates(LATEST_MS) { stalls.with_pauses() } else { stalls };
+    written.chain(implied::evaluate(run, &stalls)).collect()
 }
 
 #[cfg(test)]

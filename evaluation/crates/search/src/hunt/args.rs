@@ -23,7 +23,7 @@ use crate::hunt::{
 #[derive(Debug, Args)]
 #[command(mut_arg("faults", |refused| refused.hide(true)))]
 pub struct HuntArgs {
-    /// How long to search, once the system has started. The last trial then gets its time to recover.
+    /// How long to search, once the system has started. Only the watch after crashes and the confirming of a finding take longer.
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = parse_limit)]
     pub(crate) time_limit: Duration,
     /// Use the whole time, and report each distinct finding, instead of stopping at the first.
@@ -37,6 +37,9 @@ pub struct HuntArgs {
     /// on a fresh copy, and at least a minute; four times that if calls were observed.
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     pub(crate) shrink_limit: Option<Duration>,
+    /// How long each member is once watched after a crash, without a restart that could cure it; 0s for not at all.
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_limit)]
+    watch_crashes: Duration,
     /// Make only this part of the trials, so that several CI jobs share a hunt: 2/4 is the second of four.
     #[arg(long, value_name = "K/N")]
     shard: Option<Shard>,
@@ -127,14 +130,11 @@ impl HuntArgs {
         }
         base.pass.limits.retain(|limit| limit.resource().is_some());
         base.pass.implied = vec![Implied::WholeHistory];
-        // A standard workload becomes slow at the rates and sizes that a hunt gives it.
-        if base.cluster.has_named_requests() {
-            base.pass.latency_tolerance.get_or_insert(loadgen_judge::steady::SLOWDOWN);
-        }
         base.clone().settle()?;
         let measured = base.load.stages.iter().filter(|stage| !stage.warmup).map(|stage| stage.length).sum();
         let settings = Settings {
             time_limit: self.time_limit,
+            watch: self.watch_crashes,
             length: options.has_duration().then_some(measured),
             has_rate: options.has_rate(),
             one_node: self.faults.one_node,

@@ -17,13 +17,20 @@ use std::{
 
 use crate::child;
 use clap::Args;
-use evaluation_analysis::findings::{checks, signature_of, violation};
-use loadgen_cli::Reseed;
+use evaluation_analysis::{
+    assessment::{Assessment, assess},
+    findings::{checks, signature_of, violation},
+};
+use loadgen_cli::{
+    Failure, Reseed,
+    control::{add_control, length_of_control, may_need_control},
+};
+use loadgen_judge::control;
 use loadgen_record::{properties::Property, read::RunDirectory};
 use loadgen_run::{
     Retention, RunOptions,
     live::DisplayMode,
-    search::{Learned, Search, Status},
+    search::{Learned, Search, Status, Terms},
 };
 use loadgen_scenario::{Fault, Scenario};
 use parking_lot::Mutex;
@@ -31,7 +38,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::hunt::{
     error::{HuntError, Result},
-    outcome::Outcome,
+    outcome::{Finding, Outcome},
     scratch,
 };
 
@@ -66,6 +73,12 @@ pub struct AttemptArgs {
     /// Ask the hunt for each trial.
     #[arg(long)]
     ask: bool,
+    /// The first [`Terms`] of those, as JSON.
+    #[arg(long, value_parser = |text: &str| serde_json::from_str::<Terms>(text))]
+    terms: Option<Terms>,
+    /// Make a control of at most this many seconds if exits were excused.
+    #[arg(long)]
+    exit_control: Option<f64>,
     /// Check the history between trials too.
     #[arg(long)]
     peek: bool,
@@ -85,10 +98,12 @@ pub struct AttemptArgs {
 pub(crate) enum Message {
     /// A warning for the user.
     Notice(String),
-    /// The system works. The answer is a line with the next trial as a scenario, or `null`.
+    /// The system works. The answer is a line with the next trial as a scenario, or `null`, and the present [`Terms`].
     Steady(Box<Status>),
     /// The first fault of that trial has been injected.
     Injected,
+    /// The run is over, and its control begins, because of this finding or else of exits.
+    Control(Option<String>),
 }
 
 /// The hunt, as a run sees it.
@@ -96,6 +111,7 @@ pub(crate) enum Message {
 struct Parent {
     args: AttemptArgs,
     socket: Mutex<File>,
+    terms: Mutex<Terms>,
     /// Whether the hunt has chosen a trial of which nothing has been injected yet.
     is_planned: AtomicBool,
     /// The types of the run's faults so far.
@@ -136,11 +152,47 @@ impl Parent {
         self.send(&Message::Steady(Box::new(status)))?;
         let mut line = String::new();
         BufReader::new(&*self.socket.lock()).read_line(&mut line)?;
-        let Some(text) = serde_json::from_str::<Option<String>>(&line)? else { return Ok(None) };
+        let (text, terms): (Option<String>, _) = serde_json::from_str(&line)?;
+        *self.terms.lock() = terms;
+        let Some(text) = text else { return Ok(None) };
         let faults = Scenario::parse(&text, "the drawn trial")?.faults;
         self.kinds.lock().extend(faults.iter().map(|fault| fault.kind.name()));
         self.is_planned.store(true, Ordering::Relaxed);
         Ok(Some(faults))
+    }
+
+    /// Makes the control of a run of the search, if its verdict depends on one. Returns its length, s.
+    fn control(
+        &self,
+        options: RunOptions,
+        run: &RunDirectory,
+        folder: &Path,
+        assessment: &Assessment,
+    ) -> Result<Option<f64>> {
+        let all = &assessment.findings;
+        let is_new = |signature: &String| !self.args.known.contains(signature) && !self.accepts(signature);
+        let mut new =
+            Vec::from_iter(all.iter().filter(|one| !one.is_consequence(all) && is_new(&one.signature())));
+        // Such a hunt reports every finding, not only the first.
+        new.retain(|one| !self.args.keep_going || control::applies_to(one, &run.scenario));
+        let exits_s = control::length_for_exits(&run.excused, run.end_s())
+            .zip(self.args.exit_control)
+            .map(|(own, most)| own.min(most));
+        let has_copy = self.args.ask && may_need_control(&run.scenario) && !run.scenario.cluster.is_running();
+        let Some(length_s) = length_of_control(run, &new, exits_s).filter(|_| has_copy) else {
+            return Ok(None);
+        };
+        let first = new.iter().find(|one| control::applies_to(one, &run.scenario));
+        self.send(&Message::Control(first.map(|one| one.title().to_owned())))?;
+        match add_control(options, run, folder, length_s) {
+            Err(Failure::Unusable(error)) => Err(HuntError::Run(error.into())),
+            Ok(()) | Err(Failure::Interrupted) => Ok(Some(length_s)),
+        }
+    }
+
+    fn accepts(&self, signature: &str) -> bool {
+        let follows = |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
+        self.args.tolerated.iter().any(|one| one == signature) || self.kinds.lock().iter().any(follows)
     }
 }
 
@@ -154,6 +206,10 @@ impl Search for Parent {
             return None;
         }
         self.ask(status).map_err(|error| *self.error.lock() = Some(error)).ok()?
+    }
+
+    fn terms(&self) -> Terms {
+        self.terms.lock().clone()
     }
 
     fn hear_injected(&self) {
@@ -172,10 +228,7 @@ impl Search for Parent {
             }
             return true;
         }
-        signature_of(property).is_some_and(|signature| {
-            let follows = |kind: &&str| self.args.tolerated_after.contains(&format!("{kind}={signature}"));
-            self.args.tolerated.contains(&signature) || self.kinds.lock().iter().any(follows)
-        })
+        signature_of(property).is_some_and(|signature| self.accepts(&signature))
     }
 
     fn has_raised_rate(&self) -> bool {
@@ -220,6 +273,7 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     let parent = Arc::new(Parent {
         args: args.clone(),
         socket,
+        terms: args.terms.clone().unwrap_or_default().into(),
         is_planned: AtomicBool::new(false),
         kinds,
         next_check,
@@ -241,13 +295,27 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     };
     options.watch.shown = DisplayMode::Not;
     let held = options.retention.hold();
-    let folder = child::record(options, reseed).map_err(|error| HuntError::Run(error.into()))?;
+    let folder = child::record(options.clone(), reseed).map_err(|error| HuntError::Run(error.into()))?;
     parent.error.lock().take().map_or(Ok(()), Err)?;
     let run = RunDirectory::open_lean(&folder)?;
     if let Some(warning) = loadgen_record::statuses::warning(&run.statuses) {
         loadgen_console::aside(format_args!("warning: {warning}"));
     }
-    let outcome = Outcome::of(&run);
+    let assessment = assess(&run);
+    let mut outcome = Outcome::of(&run, &assessment);
+    if let Some(length_s) = parent.control(options, &run, &folder, &assessment)? {
+        let run = RunDirectory::open_lean(&folder)?;
+        let (before, after) = (outcome, Outcome::of(&run, &assess(&run)));
+        let is_left = |one: &Finding| {
+            after.find(&one.signature).is_some()
+                || after.doubts.iter().any(|doubt| doubt.signature == one.signature)
+        };
+        let usual =
+            Vec::from_iter(before.findings.into_iter().chain(before.doubts).filter(|one| !is_left(one)));
+        let controlled = if usual.is_empty() { Vec::new() } else { control::usual_answers(&run) };
+        let exit_control_s = control::length_for_exits(&run.excused, length_s).map(|_| length_s);
+        outcome = Outcome { usual, controlled, exit_control_s, ..after };
+    }
     if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
         held.keep();
     }

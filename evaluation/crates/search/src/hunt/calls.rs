@@ -16,12 +16,15 @@ use loadgen_scenario::{
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::hunt::shard::Shard;
+use crate::hunt::strategy::Knowledge;
 
 /// Names with values that were not recognised must not fill the memory of a long hunt.
 const MAX_POINTS: usize = 4000;
 /// A longer fault is not repeated for the sake of the calls that follow it.
 const MAX_CAUSE: Duration = Duration::from_secs(6);
+
+/// A call for which this many faults in a row have waited in vain cannot be broken.
+const MAX_MISSES: u32 = 2;
 
 /// A call has a place of its own after another one if it follows this share of those.
 const USUALLY: f64 = 0.8;
@@ -249,16 +252,24 @@ pub(crate) struct CallCoverage(BTreeMap<CallPoint, PointCoverage>);
 #[derive(Debug, Default)]
 struct PointCoverage {
     access: Access,
+    /// Whether it is a write that comes without a fault, and that the hunt may break.
+    is_required: bool,
     /// How often each type of fault took effect there.
     faults: BTreeMap<&'static str, u64>,
 }
 
 impl CallCoverage {
-    pub(crate) fn update(&mut self, points: &CallPoints, shard: Shard) {
-        let own = points.0.iter().filter(|(point, _)| shard.owns(point));
+    pub(crate) fn update(&mut self, hunt: &Knowledge) {
+        let own = hunt.calls.0.iter().filter(|(point, _)| hunt.settings.shard.owns(point));
+        // Only a reset applies to every call. Most runs of a data store observe none.
+        let may_break = hunt.message_kinds.iter().any(|kind| kind.name() == "reset_call")
+            && !hunt.is_store()
+            && !hunt.settings.is_random;
         let kept = own.map(|(point, known)| {
             let earlier = self.0.remove(point).unwrap_or_default();
-            (point.clone(), PointCoverage { access: known.access, ..earlier })
+            let is_required =
+                may_break && known.access >= Access::Write && known.is_regular && known.misses < MAX_MISSES;
+            (point.clone(), PointCoverage { access: known.access, is_required, ..earlier })
         });
         self.0 = kept.collect();
     }
@@ -267,6 +278,15 @@ impl CallCoverage {
         if let Some(covered) = fault.kind.crash_point().call().and_then(|point| self.0.get_mut(&point)) {
             *covered.faults.entry(fault.kind.name()).or_default() += 1;
         }
+    }
+
+    /// The writes that a pass requires to be broken, at their request or their reply, and that were not.
+    pub(crate) fn unbroken_writes(&self) -> Vec<String> {
+        let calls = |which: fn(&PointCoverage) -> bool| {
+            BTreeSet::from_iter(self.0.iter().filter(|(_, one)| which(one)).map(|(point, _)| &point.call))
+        };
+        let (required, broken) = (calls(|one| one.is_required), calls(|one| !one.faults.is_empty()));
+        required.difference(&broken).map(ToString::to_string).collect()
     }
 
     /// How many were broken, and how many there are.
@@ -302,7 +322,7 @@ impl CallCoverage {
 
 impl Serialize for CallCoverage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.0.iter().map(|(point, PointCoverage { access, faults })| {
+        serializer.collect_seq(self.0.iter().map(|(point, PointCoverage { access, faults, .. })| {
             let CallPoint { call, previous, follows, phase } = point;
             json!({
                 "call": call.to_string(), "previous": previous, "follows": follows, "phase": phase, "access": access, "faults": faults

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_report::table::{Column, Table};
-use loadgen_judge::search::Spread;
 use loadgen_scenario::MemberInfo;
 use maud::Html;
 use serde::Serialize;
 
 use crate::hunt::{outcome::Hit, strategy::Knowledge};
+
+const KILLS: [&str; 2] = ["kill", "power_cut"];
 
 /// The members at which faults are drawn.
 #[derive(Debug, Default, Serialize)]
@@ -30,6 +31,10 @@ struct MemberCoverage {
 }
 
 impl MemberCoverage {
+    fn was_killed(&self) -> bool {
+        KILLS.iter().any(|kind| self.decided.contains(*kind))
+    }
+
     /// `-` marks a type that does not apply.
     fn cell(&self, kind: &str) -> String {
         self.faults.get(kind).map_or("-".to_owned(), u64::to_string)
@@ -64,8 +69,7 @@ impl Coverage {
 
     /// The members that no decided run has killed.
     pub(crate) fn never_killed(&self) -> Vec<&str> {
-        const KILLS: [&str; 2] = ["kill", "power_cut"];
-        let spared = self.0.iter().filter(|one| KILLS.iter().all(|kind| !one.decided.contains(*kind)));
+        let spared = self.0.iter().filter(|one| !one.was_killed());
         spared.map(|one| &*one.label).collect()
     }
 
@@ -91,16 +95,22 @@ impl Coverage {
         self.0.iter().flat_map(|one| one.faults.keys().copied()).collect()
     }
 
-    /// Its totals. `decided` has all types that took effect in a decided run, also outside this table.
-    pub(crate) fn spread(&self, decided: &BTreeSet<String>) -> Spread<'_> {
+    /// The members that no decided run has killed or, if they cannot be killed, hit at all.
+    pub(crate) fn missed(&self) -> Vec<&str> {
+        let is_missed = |one: &&MemberCoverage| match KILLS.iter().any(|kind| one.faults.contains_key(kind)) {
+            true => !one.was_killed(),
+            false => one.decided.is_empty(),
+        };
+        self.0.iter().filter(is_missed).map(|one| &*one.label).collect()
+    }
+
+    /// How many types of faults took effect in a decided run, and how many apply.
+    pub(crate) fn types(&self) -> (usize, usize) {
         let kinds = self.kinds();
-        Spread {
-            members: self.0.len(),
-            missed: self.0.iter().filter(|one| one.decided.is_empty()).map(|one| &*one.label).collect(),
-            kinds: kinds.len(),
-            tried: kinds.iter().filter(|kind| self.0.iter().any(|one| one.decided.contains(**kind))).count(),
-            others: decided.iter().filter(|name| !kinds.contains(name.as_str())).count(),
-        }
+        (
+            kinds.iter().filter(|kind| self.0.iter().any(|one| one.decided.contains(**kind))).count(),
+            kinds.len(),
+        )
     }
 
     pub(crate) fn html(&self) -> Html {

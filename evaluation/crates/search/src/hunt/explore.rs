@@ -10,7 +10,7 @@ use crate::batch::{Progress, Runs};
 use humantime::format_duration;
 use loadgen_console as console;
 use loadgen_record::{quantity::counted, read::escape};
-use loadgen_run::search::Status;
+use loadgen_run::search::{Status, Terms};
 use loadgen_scenario::{Fault, Scenario};
 use veil_env::os_error::with_causes;
 
@@ -19,9 +19,8 @@ use crate::hunt::{
     error::{HuntError, Result},
     findings::Reproduction,
     jobs::Jobs,
-    outcome::Outcome,
     output, page, plan,
-    planner::{Purpose, Run},
+    planner::Run,
     pool::{self, Chooser, Judged, Pool, STOPPED},
     reduce::{Failure, Reducer},
     search::Search,
@@ -36,8 +35,6 @@ const MAX_KEPT: usize = 20;
 /// After the time limit, runs get this many times the convergence timeout to end. All their own waits are shorter.
 const OVERTIME: u32 = 15;
 
-const CONTROL: &str = "a control without faults";
-
 /// A hunt in progress.
 struct Hunt<'a> {
     args: &'a HuntArgs,
@@ -48,7 +45,7 @@ struct Hunt<'a> {
     began: Instant,
     /// What it is doing, in words, and since when.
     activity: (String, Instant),
-    /// When a run last began or reached a step. A control has many steps, and one activity.
+    /// When a run last began or reached a step. A watch has many steps, and one activity.
     last_step: Instant,
     /// How many runs in a row could not be made.
     errors: u32,
@@ -57,8 +54,6 @@ struct Hunt<'a> {
     /// The first run of each finding, with the index of that.
     failures: Vec<(usize, Failure)>,
     undecided: Option<Judged>,
-    /// The runs that wait for their controls.
-    held: Vec<(Purpose, Run, Judged)>,
 }
 
 /// Searches, and shrinks what was found.
@@ -85,7 +80,6 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
         fatal: None,
         failures: Vec::new(),
         undecided: None,
-        held: Vec::new(),
     });
     let mut result = make_runs(&hunt, pool).await;
     let mut hunt = hunt.into_inner();
@@ -107,9 +101,8 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Resu
 async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
     let make = async |(mut run, scenario): (Run, Scenario)| {
         let (began, has_raised_rate) = (Instant::now(), run.has_raised_rate);
-        let has_trials = !matches!(run.purpose, Purpose::DataControl(_));
         let mut trials = Trials { hunt, run: &mut run, began, planned: None };
-        let result = pool.run(&scenario, has_raised_rate, has_trials.then_some(&mut trials)).await;
+        let result = pool.run(&scenario, has_raised_rate, Some(&mut trials)).await;
         (run, result)
     };
     let mut runs = Runs::default();
@@ -140,12 +133,11 @@ impl Chooser for Trials<'_, '_> {
         let mut hunt = self.hunt.borrow_mut();
         let trial = hunt.next_trial(self.run, &status, self.began);
         let cluster = &hunt.search.planner.known.base.cluster;
-        let is_control = matches!(self.run.purpose, Purpose::Control(..) | Purpose::ExitControl(_));
-        let faults = trial.as_deref().filter(|faults| !is_control && !faults.is_empty());
+        let faults = trial.as_deref().filter(|faults| !faults.is_empty());
         self.planned = faults.map(|faults| describe_all(faults, cluster));
         let activity = match &self.planned {
             Some(planned) => format!("next: {planned}"),
-            None if is_control => CONTROL.to_owned(),
+            None if self.run.watch.is_some() => "watching for a late effect of the crash".to_owned(),
             None if trial.is_some() => describe_all(&[], cluster),
             None => "checking the run".to_owned(),
         };
@@ -155,6 +147,23 @@ impl Chooser for Trials<'_, '_> {
 
     fn hear_injected(&mut self) {
         self.hunt.borrow_mut().show(self.planned.take());
+    }
+
+    fn hear_control(&mut self, finding: Option<String>) {
+        let mut hunt = self.hunt.borrow_mut();
+        if let Some(text) = finding {
+            hunt.progress
+                .remark(&format!("{}; checking whether the load alone does that", escape::line(&text)));
+        }
+        hunt.show(Some("a control without faults".to_owned()));
+    }
+
+    fn terms(&self) -> Terms {
+        self.hunt.borrow().search.terms()
+    }
+
+    fn exit_control(&self) -> Option<Duration> {
+        self.hunt.borrow().search.exit_control()
     }
 }
 
@@ -202,7 +211,7 @@ impl Hunt<'_> {
             Some(_) if self.search.planner.queue.iter().any(|(purpose, _)| purpose.is_follow_up()) => {
                 self.jobs.has_room(running) && (running == 0 || known.is_store())
             }
-            Some(_) if left <= 8 * known.election() => false,
+            Some(_) if left <= known.last_start() => false,
             // An application is started once, and kept.
             Some(_) if !known.is_store() && self.args.common.jobs.is_none() => running == 0,
             Some(_) => self.jobs.has_room(running),
@@ -211,12 +220,6 @@ impl Hunt<'_> {
             .then(|| self.search.planner.next_run())?
             .map_err(|error| self.fatal = Some(error.into()))
             .ok()?;
-        if let Purpose::DataControl(length) = run.purpose {
-            self.show(Some(CONTROL.to_owned()));
-            let mut scenario = run.plan.scenario.clone();
-            scenario.load.stages.last_mut().into_iter().for_each(|stage| stage.length = length);
-            return Some((run, scenario));
-        }
         self.show(Some("starting the system, and waiting until it works".to_owned()));
         let scenario = self.search.planner.provisions(&run);
         Some((run, scenario))
@@ -242,15 +245,9 @@ impl Hunt<'_> {
     }
 
     /// Takes note of a run. Returns whether the search goes on.
-    fn end_run(&mut self, mut run: Run, mut result: Result<Option<Judged>>) -> Result<bool> {
+    fn end_run(&mut self, mut run: Run, result: Result<Option<Judged>>) -> Result<bool> {
         self.show(None);
-        if let Some(place) = self.held.iter().position(|(purpose, ..)| *purpose == run.purpose) {
-            let control = result.as_mut().ok().and_then(Option::as_mut).map(|judged| &mut judged.outcome);
-            self.release(place, control)?;
-            if result.is_err() || !self.goes_on() {
-                return Ok(self.goes_on());
-            }
-        }
+        let left = self.search.left();
         let Search { planner, summary, ready_s, .. } = &mut self.search;
         // An error in the first run is usually the scenario's, but a night is not to be lost to a race at the start.
         let allowed_errors = if ready_s.is_some() { MAX_ERRORS } else { u32::from(self.args.keep_going) };
@@ -259,23 +256,8 @@ impl Hunt<'_> {
                 summary.interrupted = Some("a run did not end in time, so a node may hang".to_owned());
                 self.search.add_unjudged(&run);
             }
-            Ok(Some(mut judged)) => {
+            Ok(Some(judged)) => {
                 self.errors = 0;
-                if self.search.queue_control(&run, &mut judged.outcome, !self.args.keep_going) {
-                    let first = judged
-                        .outcome
-                        .findings
-                        .iter()
-                        .find(|one| one.needs_control)
-                        .map(|one| escape::line(&one.text));
-                    self.progress.remark(&format!(
-                        "{}; checking whether the load alone does that",
-                        first.unwrap_or_default()
-                    ));
-                    self.held.push((self.search.planner.queue[0].0, run, judged));
-                    return Ok(true);
-                }
-
                 let tolerated = self.pool.tolerated.borrow().len();
                 self.add(run, judged)?;
                 // Another start would end in the same way.
@@ -283,7 +265,7 @@ impl Hunt<'_> {
                     self.search.ready_s.is_none() && self.pool.tolerated.borrow().len() == tolerated;
                 return Ok(!never_works && self.goes_on());
             }
-            Err(_) if run.purpose.is_isolation() => {}
+            Err(_) if run.purpose.is_isolation() => planner.queue_watch(left),
             Err(error) if self.errors == allowed_errors => return Err(error),
             Err(error) => {
                 self.errors += 1;
@@ -293,6 +275,7 @@ impl Hunt<'_> {
                 }
                 summary.add_undecided(with_causes(&error));
                 planner.learn(&mut run, None);
+                planner.queue_watch(left);
             }
         }
         Ok(true)
@@ -300,13 +283,6 @@ impl Hunt<'_> {
 
     fn goes_on(&self) -> bool {
         !self.is_stuck() && (self.args.keep_going || self.failures.is_empty())
-    }
-
-    /// Counts a run that has waited for its control; `None` if that has not ended.
-    fn release(&mut self, place: usize, control: Option<&mut Outcome>) -> Result<()> {
-        let (_, run, mut judged) = self.held.remove(place);
-        self.search.apply_control(&run, &mut judged.outcome, control);
-        self.add(run, judged)
     }
 
     fn add(&mut self, mut run: Run, mut judged: Judged) -> Result<()> {
@@ -353,10 +329,6 @@ impl Hunt<'_> {
     }
 
     async fn finish(&mut self) -> Result<()> {
-        // After a finding, the hunt makes no further control.
-        while !self.held.is_empty() {
-            self.release(0, None)?;
-        }
         let is_stuck = self.is_stuck();
         if let Some(run) = self.undecided.take().filter(|_| self.args.keep_going || self.failures.is_empty())
         {

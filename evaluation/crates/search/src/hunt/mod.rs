@@ -7,7 +7,6 @@
 mod args;
 mod attempt;
 mod calls;
-mod control;
 mod coverage;
 mod doubts;
 mod error;
@@ -34,6 +33,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod trial;
+mod watch;
 
 use std::process::ExitCode;
 

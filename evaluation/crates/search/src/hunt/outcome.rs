@@ -1,17 +1,17 @@
 //! What a run tells its hunt. The findings are those of the run's own verdict, and none is left out.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::path::PathBuf;
 
 use evaluation_analysis::{
     absences::Absences,
-    assessment::{Assessment, assess},
+    assessment::Assessment,
     findings::{self, Kind},
 };
 pub(crate) use loadgen_judge::search::Found as Finding;
 use loadgen_judge::{
     excuses,
-    search::{self, Control, is_fault_error},
-    steady::Count,
+    search::{self, is_fault_error},
+    service::Answers,
 };
 use loadgen_record::{
     Event, EventKind,
@@ -60,8 +60,12 @@ pub(crate) struct Outcome {
     /// How long the load has lasted.
     pub(crate) load_s: f64,
     pub(crate) operations: u64,
-    /// How many requests of each name there were, and how many of those did not succeed.
-    pub(crate) errors: BTreeMap<String, Count>,
+    /// What its control has shown to be usual.
+    pub(crate) usual: Vec<Finding>,
+    /// The answers of that control to those requests.
+    pub(crate) controlled: Vec<(String, Answers)>,
+    /// How long its control was, if it had excused exits.
+    pub(crate) exit_control_s: Option<f64>,
     /// What a fault was expected to cause.
     pub(crate) excused: Vec<Excused>,
     /// How many faults were injected.
@@ -93,8 +97,7 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn of(run: &RunDirectory) -> Self {
-        let assessment = assess(run);
+    pub(crate) fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
         let all = &assessment.findings;
         let those = |which: &dyn Fn(&findings::Finding) -> bool| {
             all.iter().filter(|one| which(one)).map(|one| Finding::of(one, all, &run.scenario)).collect()
@@ -102,10 +105,6 @@ impl Outcome {
         let fast =
             run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
         let commands = run.properties.executions.iter().filter(|one| one.source == Source::Command);
-        let errors = assessment.by_operation.iter().map(|(kind, tally)| {
-            let bad = tally.failed + tally.unknown;
-            (run.scenario.operation_name(*kind).to_owned(), Count { all: tally.ok + bad, bad })
-        });
         let mut outcome = Self {
             findings: those(&|one| one.is_failure() && !one.is_consequence(all)),
             consequences: those(&|one| one.is_failure() && one.is_consequence(all)),
@@ -113,7 +112,6 @@ impl Outcome {
             trials: run.trials.clone(),
             load_s: run.end_s(),
             operations: assessment.total.offered + commands.count() as u64,
-            errors: errors.collect(),
             excused: run.excused.iter().filter(|row| !excuses::is_doubt(row)).cloned().collect(),
             fault_error: all
                 .iter()
@@ -133,11 +131,11 @@ impl Outcome {
                 .collect(),
             ..Self::default()
         };
-        (0..run.scenario.faults.len()).for_each(|index| outcome.count_fault(run, &assessment, index));
+        (0..run.scenario.faults.len()).for_each(|index| outcome.count_fault(run, assessment, index));
         let is_untouched = outcome.effective.is_empty() && !run.scenario.faults.is_empty();
         let untouched =
             is_untouched.then(|| outcome.fault_error.clone().unwrap_or("no fault took effect".to_owned()));
-        outcome.also_undecided = undecided(run, &assessment).or(untouched);
+        outcome.also_undecided = undecided(run, assessment).or(untouched);
         outcome.set_doubts(those(&|one| search::is_doubt(one, !run.problems.is_empty())));
         outcome
     }
@@ -185,34 +183,6 @@ impl Outcome {
             && self.doubts.is_empty()
             && self.undecided.is_none()
             && self.trials.iter().all(|one| one.state == State::Steady)
-    }
-
-    /// How many requests were sent.
-    pub(crate) fn requests(&self) -> u64 {
-        self.errors.values().map(|count| count.all).sum()
-    }
-
-    /// Leaves what is wrong whatever the age of the system. A control has no other findings of its own.
-    pub(crate) fn forget_lateness(&mut self) {
-        self.doubts.retain(|one| !one.is_lateness);
-        // Wrong data without a fault is a race, or a wrong rule.
-        let wrong = self.findings.extract_if(.., |one| one.is_lateness).filter(|one| one.harm.is_some());
-        self.doubts.extend(wrong.map(|one| Finding {
-            text: format!("{}, without any fault", one.text),
-            stays_in_doubt: true,
-            ..one
-        }));
-        self.undecided = None;
-    }
-
-    /// What it shows as a control.
-    pub(crate) fn as_control(&self) -> Control<'_> {
-        Control {
-            failures: self.findings.iter().chain(&self.consequences).collect(),
-            doubts: self.doubts.iter().collect(),
-            errors: &self.errors,
-            has_ended_steady: self.trials.iter().all(|one| one.state == State::Steady),
-        }
     }
 
     /// Of the faults of its run, those up to the end of a finding's trial.

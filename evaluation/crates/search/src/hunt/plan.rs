@@ -24,6 +24,8 @@ const MAX_RAISE: f64 = 4.0;
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     pub(crate) time_limit: Duration,
+    /// For how long a member is watched after a crash.
+    pub(crate) watch: Duration,
     /// Whether an option has set the rate.
     pub(crate) has_rate: bool,
     /// The memory that the machine has left.

@@ -1,8 +1,8 @@
 //! Divides the time of a hunt among the strategies, and decides when a run gives way to a fresh copy. No I/O.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, ops::ControlFlow, time::Duration};
 
-use loadgen_judge::steady::may_cure;
+use loadgen_judge::service::may_cure;
 use loadgen_run::search::Status;
 use loadgen_scenario::{
     Arrival, Fault, Scenario, ScenarioError, Target,
@@ -17,6 +17,7 @@ use crate::hunt::{
     plan::{self, Plan, change, peak_rate, warmup},
     strategy::{Context, Knowledge, News, Proposal, STRATEGIES, Strategy},
     trial::{Avoided, Trigger},
+    watch::{Watch, Watches},
 };
 
 /// A run ends after this long, this many operations or this many faults. That bounds its history and its logs.
@@ -50,12 +51,8 @@ pub(crate) enum Purpose {
     IsolationAgain,
     /// It repeats the trial of an accepted finding without the earlier fault for which that is accepted.
     Repeat,
-    /// It has no faults, and lasts until it has sent the requests that another run has sent in this time.
-    Control(u64, Duration),
-    /// It is a plain run of this length, whose data is checked at its end. Showing that its requests work would take much longer.
-    DataControl(Duration),
-    /// It has no faults for this long, to show whether members also exit without them.
-    ExitControl(Duration),
+    /// It watches members after a crash, because no other run could.
+    Watch,
 }
 
 impl Purpose {
@@ -80,6 +77,8 @@ pub(crate) struct Run {
     pub(crate) has_raised_rate: bool,
     /// How long the system took to start.
     pub(crate) start: Duration,
+    /// The watch after a crash that is in progress.
+    pub(crate) watch: Option<Watch>,
     /// How many of its requests had failed when it was last steady.
     errors: u64,
     /// The strategy that pays for its time, and until when that is paid, s.
@@ -97,6 +96,12 @@ impl Run {
     }
 }
 
+/// For how long a run has had trials.
+fn age(run: &Run, status: &Status) -> Duration {
+    let age = Duration::from_secs_f64(status.trial.ended_s).saturating_sub(warmup(&run.plan.scenario.load));
+    if run.faults.is_empty() { Duration::ZERO } else { age }
+}
+
 struct Account {
     strategy: Box<dyn Strategy>,
     spent_s: f64,
@@ -111,6 +116,7 @@ pub(crate) struct Planner {
     accounts: Vec<Account>,
     /// The runs that are to start next.
     pub(crate) queue: VecDeque<(Purpose, Plan)>,
+    pub(crate) watches: Watches,
     /// The trials that Veil could not carry out.
     failed: Vec<Avoided>,
     rng: ChaCha8Rng,
@@ -149,6 +155,7 @@ impl Planner {
             known,
             accounts: accounts.collect(),
             queue,
+            watches: Watches::default(),
             failed: Vec::new(),
             rng,
             runs: 0,
@@ -195,6 +202,7 @@ impl Planner {
             survived: Vec::new(),
             has_raised_rate,
             start: Duration::ZERO,
+            watch: None,
             errors: 0,
             account: (payer, 0.0),
         })
@@ -265,34 +273,85 @@ impl Planner {
         run.survived.extend(Vec::from_iter(
             survived.map(|(_, number)| number).filter(|number| !run.survived.contains(number)),
         ));
-        if let Purpose::Control(requests, length) = run.purpose {
-            // A closed loop sends as many in that time. An open one may shed some, and never get there.
-            let is_counted = requests > 0 && run.plan.scenario.load.arrival != Arrival::Closed;
-            let is_due = if is_counted {
-                status.operations < requests && status.elapsed_s < 2.0 * length.as_secs_f64()
-            } else {
-                status.elapsed_s < length.as_secs_f64()
-            };
-            return is_due.then(Vec::new);
-        }
-        if let Purpose::ExitControl(length) = run.purpose {
-            return (status.elapsed_s < length.as_secs_f64()).then(Vec::new);
+        if let ControlFlow::Break(next) = self.watch(run, status, left) {
+            return next.inspect(|trial| run.faults.extend_from_slice(trial));
         }
         // A run that has started gets a trial, and a doubt gets its answer.
-        let is_needed = run.faults.is_empty() || run.purpose.is_follow_up();
-        if !is_needed
-            && (left.is_zero() || status.operations >= MAX_OPERATIONS || run.faults.len() >= MAX_FAULTS)
+        let is_needed =
+            run.faults.is_empty() || (run.purpose.is_follow_up() && run.purpose != Purpose::Watch);
+        let is_over = left.is_zero() || status.operations >= MAX_OPERATIONS || run.faults.len() >= MAX_FAULTS;
+        let trial = (is_needed || !is_over).then(|| self.choose(run, status, left, avoided)).flatten();
+        // A watch goes on without trials, and a copy that is running is the cheapest for the next one.
+        if trial.is_none()
+            && run.watch.is_none()
+            && left <= self.known.settings.time_limit / 4
+            && let ControlFlow::Break(next) = self.watch(run, status, Duration::ZERO)
         {
-            return None;
+            return next.inspect(|trial| run.faults.extend_from_slice(trial));
         }
+        trial.or(run.watch.is_some().then(Vec::new))
+    }
+
+    /// Begins, continues and ends the watches of a run. It breaks with the next trial if that is not the strategies' choice.
+    fn watch(&mut self, run: &mut Run, status: &Status, left: Duration) -> ControlFlow<Option<Vec<Fault>>> {
+        // No crash may cure the system before the last rules have seen it.
+        let is_fit =
+            run.faults.is_empty() || (!status.has_last_rules && age(run, status) < self.lifetime(run));
+        let Self { known, watches, rng, .. } = self;
+        loop {
+            if let Some(watch) = &mut run.watch {
+                let (earlier, left) = (&run.faults[..], Duration::from_secs(3600));
+                let mut context = Context {
+                    known,
+                    earlier,
+                    has_disks: false,
+                    has_calls: false,
+                    avoided: &[],
+                    is_watching: false,
+                    left,
+                    rng,
+                };
+                if let Some(crash) = watch.next_crash(&mut context) {
+                    return ControlFlow::Break(Some(crash));
+                }
+                if !watch.is_over(status, known) {
+                    return ControlFlow::Continue(());
+                }
+                run.watch = None;
+            }
+            let is_free = run.plan.trials.is_empty() || left.is_zero();
+            let is_due = run.purpose == Purpose::Watch
+                || (run.purpose == Purpose::Search && is_free && watches.are_due(known, left));
+            match is_due.then(|| is_fit.then(|| watches.begin(known)).flatten()) {
+                None => return ControlFlow::Continue(()),
+                Some(None) => return ControlFlow::Break(None),
+                Some(watch) => (run.watch, run.plan.trials) = (watch, VecDeque::new()),
+            }
+        }
+    }
+
+    /// Queues a run for the watches that are due, unless one is waiting.
+    pub(crate) fn queue_watch(&mut self, left: Duration) {
+        if self.watches.are_due(&self.known, left)
+            && self.queue.iter().all(|(purpose, _)| *purpose != Purpose::Watch)
+        {
+            self.queue.push_back((Purpose::Watch, Plan::new(&self.known.base)));
+        }
+    }
+
+    /// The next trial that is planned, or that a strategy proposes.
+    fn choose(
+        &mut self,
+        run: &mut Run,
+        status: &Status,
+        left: Duration,
+        avoided: &[Avoided],
+    ) -> Option<Vec<Fault>> {
         // A job may have ended since.
         run.plan
             .trials
             .retain(|trial| trial.iter().all(|fault| self.known.inventory.refusal(fault).is_none()));
-        let age =
-            Duration::from_secs_f64(status.trial.ended_s).saturating_sub(warmup(&run.plan.scenario.load));
-        let age = if run.faults.is_empty() { Duration::ZERO } else { age };
-        if run.plan.trials.is_empty() && age < self.lifetime(run) {
+        if run.plan.trials.is_empty() && (run.watch.is_some() || age(run, status) < self.lifetime(run)) {
             let avoided = [avoided, &self.failed].concat();
             let has_disks = !status.files.is_empty();
             let faults = self
@@ -366,14 +425,16 @@ impl Planner {
         order.sort_by_cached_key(|&index| {
             let Account { strategy, spent_s, .. } = &accounts[index];
             (
-                !strategy.is_urgent(known, left),
+                !strategy.is_urgent(known),
                 (1e6 * (spent_s + STRATEGIES[index].cost_s / 2.0) / share(index)) as u64,
             )
         });
         let has_calls = run.plan.scenario.observes_calls();
-        let mut context = Context { known, earlier: &run.faults, has_disks, has_calls, avoided, left, rng };
+        let is_watching = run.watch.is_some();
+        let mut context =
+            Context { known, earlier: &run.faults, has_disks, has_calls, avoided, is_watching, left, rng };
         for index in order {
-            let is_free = has_calls && accounts[index].strategy.is_urgent(known, left);
+            let is_free = has_calls && accounts[index].strategy.is_urgent(known);
             match accounts[index].strategy.propose(&mut context) {
                 Some(Proposal::Trials(faults)) => {
                     if run.purpose == Purpose::Search {
@@ -406,6 +467,7 @@ impl Planner {
         });
         self.charge(run, last.unwrap_or_default());
         let scenario = run.scenario();
+        run.watch.iter().for_each(|watch| self.watches.give_back(watch));
         match run.purpose {
             Purpose::Isolation => return self.isolates = outcome.is_some_and(Outcome::is_clean),
             Purpose::Strategy(index) => {
@@ -416,12 +478,9 @@ impl Planner {
                 outcome.inspect(|outcome| account.strategy.hear(&News::Ended(outcome), &self.known));
             }
             Purpose::IsolationAgain => return,
-            Purpose::Search
-            | Purpose::Retry(_)
-            | Purpose::Repeat
-            | Purpose::Control(..)
-            | Purpose::DataControl(_)
-            | Purpose::ExitControl(_) => {}
+            // A system that does not work would have it planned again and again.
+            Purpose::Watch if run.faults.is_empty() => _ = self.watches.begin(&self.known),
+            Purpose::Search | Purpose::Retry(_) | Purpose::Repeat | Purpose::Watch => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());
         self.known.leak.learn(

@@ -14,7 +14,7 @@ use evaluation_report::Folder;
 use loadgen_cli::RunArgs;
 use loadgen_console::signals::Stops;
 use loadgen_record::file;
-use loadgen_run::search::Status;
+use loadgen_run::search::{Status, Terms};
 use loadgen_scenario::Scenario;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -96,6 +96,15 @@ pub(crate) trait Chooser {
 
     /// Its first fault has been injected.
     fn hear_injected(&mut self);
+
+    /// The run is over, and its control begins, because of this finding or else of exits.
+    fn hear_control(&mut self, finding: Option<String>);
+
+    /// What the run gets to know.
+    fn terms(&self) -> Terms;
+
+    /// The longest control of excused exits that it may make.
+    fn exit_control(&self) -> Option<Duration>;
 }
 
 /// Starts the runs of a hunt.
@@ -201,13 +210,16 @@ impl Pool {
                     }
                 }
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
+                Message::Control(finding) => {
+                    chooser.iter_mut().for_each(|chooser| chooser.hear_control(finding.clone()))
+                }
                 Message::Steady(status) => {
                     let trial = chooser
                         .as_mut()
                         .and_then(|chooser| chooser.next_trial(*status))
                         .map(|trial| trial.to_redacted_toml());
-                    let _ =
-                        lines.get_mut().write_all(format!("{}\n", serde_json::json!(trial)).as_bytes()).await;
+                    let answer = serde_json::json!([trial, chooser.as_ref().map(|chooser| chooser.terms())]);
+                    let _ = lines.get_mut().write_all(format!("{answer}\n").as_bytes()).await;
                 }
             }
         }
@@ -233,7 +245,11 @@ impl Pool {
         command.args(self.known.borrow().iter().map(|signature| format!("--known={signature}")));
         command.args(self.tolerated.borrow().iter().map(|signature| format!("--tolerated={signature}")));
         command.args(self.tolerated_after.borrow().iter().map(|entry| format!("--tolerated-after={entry}")));
-        command.args(has_raised_rate.then_some("--raised-rate")).args(chooser.is_some().then_some("--ask"));
+        command.args(has_raised_rate.then_some("--raised-rate"));
+        if let Some(chooser) = &chooser {
+            command.args(["--ask", "--terms", &serde_json::to_string(&chooser.terms())?]);
+            command.args(chooser.exit_control().map(|most| format!("--exit-control={}", most.as_secs_f64())));
+        }
         command.args(self.peeks.get().then_some("--peek"));
         command
             .args(self.learns.get().then_some("--learn"))

@@ -18,6 +18,7 @@ use crate::hunt::{
     pool::{Judged, Pool},
     strategy::{Knowledge, coverage::at_calls},
     trial::{is_aimed, is_survivable, split},
+    watch::Watch,
 };
 
 /// How often the smallest scenario is repeated at most.
@@ -31,6 +32,9 @@ const IN_A_ROW: usize = 5;
 /// The shortest load of a run without faults.
 const MIN_LOAD: Duration = Duration::from_secs(3);
 
+/// About how long a run takes until its first fault is healed.
+const BEFORE_CRASH: Duration = Duration::from_secs(15);
+
 /// A finding, and the smallest run that had it.
 pub(crate) struct Failure {
     /// Without faults.
@@ -42,6 +46,8 @@ pub(crate) struct Failure {
     trial: Vec<Fault>,
     /// How long the load has lasted.
     load: Duration,
+    /// How long the load has to last at least, if the finding came while a crash was watched.
+    watched: Option<Duration>,
     /// How long a run with that trial alone would take.
     took: Duration,
 }
@@ -60,7 +66,10 @@ impl Failure {
         // A run may go on after wrong data.
         let faults = if finding.harm.is_some() { outcome.until(&finding, &run.faults) } else { &run.faults };
         let (faults, has_raised_rate) = (faults.to_vec(), run.has_raised_rate);
+        // The crash may have been the only fault, and followed the reference.
+        let watched = run.watch.as_ref().and_then(Watch::so_far).map(|so_far| so_far + BEFORE_CRASH);
         Self {
+            watched,
             scenario,
             has_raised_rate,
             finding,
@@ -83,6 +92,9 @@ impl Failure {
             scenario.load.stages.last_mut().filter(|_| faults.is_empty() || self.finding.takes_time)
         {
             stage.length = stage.length.max(length);
+        }
+        if let Some((stage, watched)) = scenario.load.stages.last_mut().zip(self.watched) {
+            stage.length = stage.length.max(if faults.len() > 1 { length } else { watched.min(length) });
         }
         if faults.is_empty() && self.finding.is_outage && !scenario.pass.implied.contains(&Implied::Recovered)
         {

@@ -1,9 +1,12 @@
 //! The state of a search: what it has tried and found, and what follows from that. No I/O.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use loadgen_judge::search::control_for_exits;
-use loadgen_run::search::{Members, Status};
+use loadgen_judge::service::Answers;
+use loadgen_run::search::{Members, Status, Terms};
 use loadgen_scenario::{
     Fault, Inventory,
     client::Route,
@@ -27,6 +30,9 @@ use crate::hunt::{
     trial::{self, Trigger},
 };
 
+/// How long an application is watched before its first fault, if the time limit allows.
+const WARM_UP: Duration = Duration::from_secs(8);
+
 /// A search in progress.
 pub(crate) struct Search {
     pub(crate) planner: Planner,
@@ -38,6 +44,10 @@ pub(crate) struct Search {
     members: Option<Members>,
     /// The accepted findings whose trials were repeated alone.
     repeated: BTreeSet<(String, BTreeSet<Trigger>)>,
+    /// See [`Terms::controlled`].
+    controlled: BTreeMap<String, Answers>,
+    /// The time that is set aside for the control of excused exits.
+    reserved: Duration,
     /// When the system first worked, s. Building and pulling images is no part of the time limit.
     pub(crate) ready_s: Option<f64>,
 }
@@ -68,7 +78,8 @@ impl Search {
             inventory,
             members: None,
             repeated: BTreeSet::new(),
-
+            controlled: BTreeMap::new(),
+            reserved: Duration::ZERO,
             ready_s: None,
         };
         search.choose_faults(!search.inventory.has_project())?;
@@ -79,6 +90,23 @@ impl Search {
     pub(crate) fn left(&self) -> Duration {
         let spent_s = self.ready_s.map_or(0.0, |ready_s| self.summary.seconds - ready_s);
         self.planner.known.settings.time_limit.saturating_sub(Duration::from_secs_f64(spent_s))
+    }
+
+    /// The longest control of excused exits that a run may make; `None` once there has been one.
+    pub(crate) fn exit_control(&self) -> Option<Duration> {
+        self.summary.exit_control_s.is_none().then(|| self.planner.known.settings.time_limit / 4)
+    }
+
+    /// What a run gets to know.
+    pub(crate) fn terms(&self) -> Terms {
+        let Knowledge { base, settings, .. } = &self.planner.known;
+        let warm_up = if base.cluster.has_named_requests() {
+            WARM_UP.min(settings.time_limit / 4)
+        } else {
+            Duration::ZERO
+        };
+        let closing = self.left().saturating_sub(self.reserved) + settings.time_limit / 20;
+        Terms { warm_up, controlled: self.controlled.clone(), closing: Some(closing) }
     }
 
     fn choose_faults(&mut self, knows_members: bool) -> Result<()> {
@@ -143,14 +171,22 @@ impl Search {
             self.summary.coverage.note_absence(&only.target.to_string(), was_noticed);
         }
         let avoided = self.summary.findings.avoided(self.summary.seconds);
-        let trial = self.planner.next_trial(run, status, self.left(), &avoided);
+        if let Some((control_s, most)) = status.control_s.zip(self.exit_control()) {
+            self.reserved = Duration::from_secs_f64(control_s).min(most) + run.start;
+        }
+        // A watch gathers the answers that the end of its run needs.
+        let Planner { known, watches, .. } = &self.planner;
+        let closing_s = if watches.are_open(known) || run.watch.is_some() { 0.0 } else { status.closing_s };
+        let closing = Duration::from_secs_f64(closing_s).min(known.settings.time_limit / 4);
+        let left = self.left().saturating_sub(self.reserved + closing);
+        let trial = self.planner.next_trial(run, status, left, &avoided);
         self.summary.trials += u64::from(trial.as_ref().is_some_and(|faults| !faults.is_empty()));
         Ok(trial)
     }
 
     /// Counts the faults of a run that was ended before it was judged.
     pub(crate) fn add_unjudged(&mut self, run: &Run) {
-        self.summary.call_points.update(&self.planner.known.calls, self.planner.known.settings.shard);
+        self.summary.call_points.update(&self.planner.known);
         for (index, fault) in run.survived.iter().filter_map(|index| Some((*index, run.faults.get(*index)?)))
         {
             let members = fault.target.members().iter().map(ToString::to_string).collect();
@@ -184,23 +220,20 @@ impl Search {
     /// Counts a run. Returns whether it was decided, and its new findings with their indexes.
     pub(crate) fn add(&mut self, run: &mut Run, outcome: &mut Outcome) -> (bool, Vec<(usize, Finding)>) {
         let left = self.left();
+        self.controlled.extend(outcome.controlled.iter().cloned());
+        if outcome.exit_control_s.is_some() {
+            (self.summary.exit_control_s, self.reserved) = (outcome.exit_control_s, Duration::ZERO);
+        }
         let Self { planner, summary, repeated, .. } = self;
         // The run may have ended before a trial that it had been given.
         run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
         planner.learn(run, Some(outcome));
+        planner.queue_watch(left);
         if run.purpose.is_isolation() {
             return (self.add_isolation(run, outcome), Vec::new());
         }
-        if let Purpose::ExitControl(length) = run.purpose {
-            outcome.forget_lateness();
-            // An accepted finding may have ended it early. The summary then says how little it shows.
-            summary.lacks_exit_control =
-                Some(outcome.load_s < length.as_secs_f64() && outcome.findings.is_empty());
-            summary.exit_control_s = Some(outcome.load_s);
-        } else {
-            summary.load_s += outcome.load_s;
-        }
-        summary.call_points.update(&planner.known.calls, planner.known.settings.shard);
+        outcome.usual.iter().for_each(|finding| summary.doubts.add_expected(finding));
+        summary.call_points.update(&planner.known);
         summary.findings.uncover(outcome, &run.faults);
         summary.growth = planner.known.leak.suspicion.clone();
         if warmup(&run.plan.scenario.load) > warmup(&planner.known.base.load) {
@@ -211,7 +244,7 @@ impl Search {
         }
         for finding in &outcome.doubts {
             let retry = doubts::retry(finding, run, outcome, &planner.known);
-            let is_due = !run.purpose.is_follow_up()
+            let is_due = (!run.purpose.is_follow_up() || run.purpose == Purpose::Watch)
                 && !finding.stays_in_doubt
                 && retry.scenario.load.length() <= left + run.plan.scenario.load.length();
             if let Some(index) = summary.doubts.add(finding).filter(|_| is_due) {
@@ -228,18 +261,6 @@ impl Search {
                 };
                 planner.queue.push_front((Purpose::Repeat, plan));
             }
-        }
-        // Faults follow one another so closely that they would excuse every exit, whatever its cause.
-        if let Some(length) = control_for_exits(&outcome.excused, Duration::from_secs_f64(outcome.load_s))
-            && !planner.known.base.cluster.is_running()
-            && summary.lacks_exit_control.is_none()
-        {
-            summary.lacks_exit_control = Some(true);
-            let purpose = Purpose::ExitControl(length.min(planner.known.settings.time_limit / 4));
-            planner.queue.push_back((
-                purpose,
-                Plan { trials: [].into(), length: Some(Duration::ZERO), ..run.plan.clone() },
-            ));
         }
         // If the hunt goes on, it has to know which call to keep away from.
         let failed = outcome.findings.first().and_then(|finding| outcome.trial_of(finding, &run.faults));

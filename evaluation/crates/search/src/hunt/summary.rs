@@ -9,7 +9,7 @@ use std::{
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use loadgen_judge::{
     excuses,
-    search::{Hunt, power_of_control},
+    search::{Gaps, Hunt},
 };
 use loadgen_record::{
     excused::Excused,
@@ -80,15 +80,9 @@ pub(crate) struct Summary {
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
-    /// Whether the control of excused exits has yet to end; `None` if they need none.
-    #[serde(skip)]
-    pub(crate) lacks_exit_control: Option<bool>,
-    /// For how long that control had load.
+    /// For how long the control of excused exits had load.
     #[serde(skip)]
     pub(crate) exit_control_s: Option<f64>,
-    /// For how long the other runs had, together.
-    #[serde(skip)]
-    pub(crate) load_s: f64,
     /// Whether the workload has a checker.
     #[serde(skip)]
     pub(crate) checks_history: bool,
@@ -138,16 +132,14 @@ impl Summary {
     /// The verdict, and the reason if it is no pass.
     pub(crate) fn verdict(&self) -> (Verdict, Option<String>) {
         let hunt = Hunt {
-            seconds: self.seconds,
             runs: self.runs,
             undecided: self.undecided,
             failures: self.findings.failures().count() as u64,
             interrupted: self.interrupted.as_deref(),
             open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
             checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
-            has_unchecked_exits: self.lacks_exit_control == Some(true),
             has_faults: !self.decided.is_empty(),
-            spread: self.coverage.spread(&self.decided),
+            gaps: Gaps { members: self.coverage.missed(), writes: self.call_points.unbroken_writes() },
             unanswered: self.properties.unanswered(),
             may_leak: self.growth.as_ref().is_some_and(|growth| growth.is_undecided),
         };
@@ -164,6 +156,11 @@ impl Summary {
             count => format!("nothing was found but {}", counted(count, "accepted finding")),
         };
         let mut parts = vec![format!("{result}, with {}", counted(self.faults.values().sum(), "fault"))];
+        if let (tried, all) = self.coverage.types()
+            && tried < all
+        {
+            parts.push(format!("{tried} of {all} types tried"));
+        }
         if let (broken, all @ 1..) = self.call_points.counts() {
             parts.push(format!("{broken} of {all} call points broken"));
         }
@@ -199,7 +196,7 @@ impl Summary {
                 }
                 Resolution::Expected if doubt.is_of_isolation => {}
                 Resolution::Expected => {
-                    rows.push(("excused", format!("{}. It becomes as slow without a fault", doubt.text)));
+                    rows.push(("excused", format!("{}. It does so without a fault too", doubt.text)));
                 }
                 Resolution::Confirmed => {}
             }
@@ -216,15 +213,10 @@ impl Summary {
         rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
         rows.extend(self.excused.iter().map(|one| ("excused", excuses::describe(one))));
         let verdict = self.verdict().0;
-        if let Some(control_s) = self.exit_control_s.filter(|_| verdict != Verdict::Fail)
-            && let Some(power) = power_of_control(&self.excused, self.load_s, control_s)
-        {
-            let text = format!(
-                "{control_s:.0} s without faults. If the member with the fewest exits has them by itself, that shows one with a probability of {:.0} %",
-                100.0 * power
-            );
-            rows.push(("control", text));
-        }
+        let control = self.exit_control_s.filter(|_| verdict == Verdict::Pass);
+        rows.extend(
+            control.map(|seconds| ("control", format!("no member exited in {seconds:.0} s without faults"))),
+        );
         let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",

@@ -169,6 +169,11 @@ pub(crate) fn longest(faults: &[Fault]) -> Duration {
     faults.iter().filter_map(|fault| fault.heal).max().unwrap_or_default()
 }
 
+/// About how long these trials take at least.
+pub(crate) fn length(faults: &[Fault]) -> Duration {
+    Fault::trials(faults).map(|trial| longest(trial) + Duration::from_secs(1)).sum()
+}
+
 /// `kill of db for 1s; pause of n1 for 2s`.
 pub(crate) fn describe_all(faults: &[Fault], cluster: &Cluster) -> String {
     if faults.is_empty() {

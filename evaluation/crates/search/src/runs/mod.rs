@@ -125,7 +125,7 @@ impl Run {
             times: times.filter(|(_, times)| times.count() > 0).collect(),
             // The first leader was there before the load.
             elections: (terms.len() + without_term).saturating_sub(1) as u64,
-            violations: violations(run, assessment),
+            violations: violations(assessment),
             blind: blind(assessment, reports),
             limits: reports
                 .iter()
@@ -180,14 +180,10 @@ pub(crate) fn remarks<'a>(runs: impl IntoIterator<Item = &'a Run>) -> BTreeSet<S
 }
 
 /// The failures that no comparison excuses. Limits are compared with those of the base.
-fn violations(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
-    let pass = &run.scenario.pass;
-    // Errors that last beyond the default tolerance show in the success rate, and the base may have them too.
-    let is_compared = run.trials.is_empty() && pass.error_tolerance.or(pass.latency_tolerance).is_none();
+fn violations(assessment: &Assessment) -> Vec<String> {
     let mut violations = Vec::from_iter(assessment.failures().filter_map(|finding| match finding.rule {
         Rule::Check(check) => Some(format!("{}: {}", check.name(), finding.violations)),
         Rule::Limit { .. } => None,
-        Rule::Steady if is_compared => None,
         Rule::Serves if finding.members.is_empty() => None,
         _ => Some(finding.text.clone()),
     }));

@@ -15,8 +15,11 @@ use loadgen_scenario::{
     },
 };
 
-use crate::steady::SLOWDOWN;
+use super::AFTERMATH;
+use crate::service::SLOWDOWN;
 
+/// A program notices a broken connection when it next uses it, or when that times out.
+const RECONNECT: Duration = Duration::from_secs(60);
 const DISK_ERRORS: [&str; 3] = ["input/output error", "i/o error", "no space left"];
 /// A program that panics with one of these gives up, and relies on a restart. Its exit is judged as any other.
 const CONNECTION_ERRORS: [&str; 8] = [
@@ -149,45 +152,51 @@ impl Incident<'_> {
         (!is_replaced).then(|| self.at.checked_sub(exit.age) <= Some(hit.to))
     }
 
+    fn is_within(&self, time: Duration, hit: &Hit) -> bool {
+        self.at <= hit.to.saturating_add(time)
+    }
+
     fn names(&self, errors: &[&str]) -> bool {
         matches!(self.symptom, Symptom::Panic(message) if errors.iter().any(|error| message.contains(error)))
     }
 }
 
-pub(super) fn exits_after_disk_error(incident: &Incident, hit: &Hit) -> bool {
-    matches!(incident.symptom, Symptom::Exit { exit, .. } if exit.follows_disk_error)
-        && hit.returns_disk_errors()
+pub(super) fn follows_disk_error(incident: &Incident, hit: &Hit) -> bool {
+    let names_disk = incident.names(&DISK_ERRORS);
+    incident.member == Some(hit.member)
+        && match incident.symptom {
+            Symptom::Exit { exit, .. } => exit.follows_disk_error && hit.returns_disk_errors(),
+            Symptom::Panic(_) if hit.returns_disk_errors() => {
+                names_disk || hit.kind.properties().destroys_data || incident.is_within(AFTERMATH, hit)
+            }
+            // In a power cut, a process may outlive its disk for a moment.
+            _ => names_disk && incident.at <= hit.to,
+        }
 }
 
 /// The run has started the member without regard to `depends_on`.
 pub(super) fn fails_to_start(incident: &Incident, hit: &Hit) -> bool {
     incident.deliberate_exit().is_some_and(|exit| exit.restart == Restart::NoPolicy)
         && incident.member.into_iter().chain([hit.member]).any(|id| MemberKind::of(id) == MemberKind::Service)
+        && incident.member != Some(hit.member)
         && hit.breaks_connections()
         && incident.has_failed_start(hit)
 }
 
-pub(super) fn exits_after_lost_connection(incident: &Incident, hit: &Hit) -> bool {
-    hit.breaks_connections()
-        && incident.has_run_during(hit).is_some_and(|has| has || incident.has_failed_start(hit))
+pub(super) fn panics_at_start(incident: &Incident) -> bool {
+    incident.at.is_zero() && incident.names(&CONNECTION_ERRORS)
 }
 
-pub(super) fn exits_when_slowed_down(incident: &Incident, hit: &Hit) -> bool {
-    !hit.breaks_connections() && incident.has_run_during(hit) == Some(true)
-}
-
-pub(super) fn panics_after_disk_fault(incident: &Incident, hit: &Hit) -> bool {
-    matches!(incident.symptom, Symptom::Panic(_)) && hit.returns_disk_errors()
-}
-
-pub(super) fn panics_about_disk(incident: &Incident, hit: &Hit) -> bool {
-    // In a power cut, a process may outlive its disk for a moment.
-    (incident.names(&DISK_ERRORS) && (hit.returns_disk_errors() || incident.at <= hit.to))
-        || (panics_after_disk_fault(incident, hit) && hit.kind.properties().destroys_data)
-}
-
-pub(super) fn panics_about_connection(incident: &Incident) -> bool {
+pub(super) fn has_lost_connection(incident: &Incident, hit: &Hit) -> bool {
     incident.names(&CONNECTION_ERRORS)
+        || (hit.breaks_connections()
+            && incident.has_run_during(hit).is_some_and(|has| has || incident.has_failed_start(hit)))
+}
+
+/// A member that is only slowed down may give up on a connection too.
+pub(super) fn loses_connection(incident: &Incident, hit: &Hit) -> bool {
+    (incident.is_within(RECONNECT, hit) && has_lost_connection(incident, hit))
+        || (incident.is_within(SUCCESSFUL_START, hit) && incident.has_run_during(hit) == Some(true))
 }
 
 pub(super) fn command_is_disturbed(incident: &Incident, hit: &Hit) -> bool {
@@ -234,12 +243,12 @@ mod tests {
         for (fault, life, expected) in [
             (("kill", DB), [0, 21], "lost_connection"),
             (("kill", DB), [0, 85], "lost_connection"),
-            (("kill", DB), [0, 86], "late_exit"),
+            (("kill", DB), [0, 86], "late_lost_connection"),
             (("kill", DB), [26, 27], "lost_connection"),
             (("kill", DB), [26, 40], "none"),
             (("kill", APP), [24, 27], "none"),
-            (("partition", APP), [0, 900], "late_exit"),
-            (("throttle", DB), [0, 24], "slowed_down"),
+            (("partition", APP), [0, 900], "late_lost_connection"),
+            (("throttle", DB), [0, 24], "lost_connection"),
             (("throttle", DB), [0, 900], "none"),
         ] {
             assert_eq!(excuse(fault, APP, life, &exit, false), expected, "{fault:?}, {life:?}");

@@ -3,22 +3,12 @@
 use loadgen_record::{
     Operation,
     interruption::Cause,
-    limit::{LATEST_MS, LimitReport, Stalls},
-    quantity::{counted, time},
+    limit::{LimitReport, Stalls},
+    quantity::counted,
     table::Rows,
     traffic::{Traffic, is_cut_off},
 };
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, OutcomeKind, Scenario};
-
-/// A limit that is not met, and can be measured again.
-pub(crate) struct Delayed<'a> {
-    pub(crate) limit: &'a Limit,
-    pub(crate) judged: &'a LimitReport,
-    pub(crate) stalls: &'a Stalls,
-    pub(crate) without_stalls: &'a dyn Fn() -> LimitReport,
-    /// Also without competition for the CPU and pauses of the load generator.
-    pub(crate) without_delays: &'a dyn Fn() -> LimitReport,
-}
 
 /// What else may have broken the limits of a run.
 pub struct Circumstances<'a> {
@@ -63,31 +53,6 @@ pub(super) fn delays_can_break(limit: &Limit, value: Option<f64>) -> bool {
     }
 }
 
-pub(super) fn machine_stalled(
-    Delayed { limit, judged, stalls, without_stalls, .. }: &Delayed,
-) -> Option<String> {
-    let rest = (!stalls.is_empty() && !limit.excludes_stalls && judged.samples > 0).then(without_stalls)?;
-    (rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0))).then(|| {
-        let stalled = time(stalls.excluded_s() * 1e3);
-        format!(", but only while the machine stalled: {} without {stalled} of machine stalls", rest.shown)
-    })
-}
-
-pub(super) fn delayed_requests(
-    Delayed { limit, judged, stalls, without_delays, .. }: &Delayed,
-) -> Option<String> {
-    let is_contended = matches!(limit.metric, Metric::Latency { .. }) && stalls.has_contention();
-    let pause_ms = stalls.longest_pause_ms();
-    let rest = (!judged.undecided && (is_contended || pause_ms > 0.0)).then(without_delays)?;
-    let is_open = rest.undecided || (rest.samples == 0 && judged.samples > 0);
-    let causes = [
-        is_contended.then(|| "other programs competed for the CPU".to_owned()),
-        (pause_ms > 0.0).then(|| format!("the load generator was up to {} late itself", time(pause_ms))),
-    ];
-    (rest.holds || (pause_ms > 0.0 && is_open))
-        .then(|| format!(", but {}", Vec::from_iter(causes.into_iter().flatten()).join(", and ")))
-}
-
 pub(super) fn too_few_users(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
     let Circumstances { flows, scenario: Scenario { load, .. }, .. } = run;
     let counts_successes =
@@ -109,7 +74,7 @@ pub(super) fn too_few_users(Broken { run, limit, report, .. }: &Broken) -> Optio
     .then(|| ", but there were too few users for this rate".to_owned())
 }
 
-pub(super) fn unread_responses(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
+fn unread_responses(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
     let unread: u64 = run.traffic.timings.iter().map(|one| one.unread).sum();
     let holds_if_read = limit.zip(report.value).is_none_or(|(limit, value)| {
         let (samples, unread) = (report.samples as f64, unread as f64);
@@ -127,35 +92,27 @@ pub(super) fn unread_responses(Broken { run, limit, report, .. }: &Broken) -> Op
     })
 }
 
-pub(super) fn defective_client(Broken { run, .. }: &Broken) -> Option<String> {
+fn defective_client(Broken { run, .. }: &Broken) -> Option<String> {
     let is_defect = matches!(run.interruption?, Cause::GeneratorFailed | Cause::ClientFailed);
     (is_defect && run.scenario.operation_names().own().len() > 0).then(String::new)
 }
 
 /// A run is only aborted once the count can no longer be reached.
-pub(super) fn ended_early(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
+fn ended_early(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
     let Limit { metric, comparison, value, .. } = (*limit)?;
     let is_count = matches!(metric, Metric::Count(_) | Metric::Elections | Metric::Distinguishable);
     let can_grow = report.value? <= *value && *comparison != Comparison::Less;
     (run.interruption? != Cause::Aborted && is_count && can_grow).then(String::new)
 }
 
-pub(super) fn late_generator(Broken { run, .. }: &Broken) -> Option<String> {
-    let is_late = run.latest_ms > LATEST_MS
-        && run.scenario.pass.implied.contains(&Implied::InTime)
-        && !run.scenario.runs_commands();
-    (is_late && !run.stalls.locates(run.latest_ms)).then(|| ", but the load generator was late".to_owned())
-}
-
-pub(super) fn still_in_flight(Broken { run, at_best, .. }: &Broken) -> Option<String> {
+fn still_in_flight(Broken { run, at_best, .. }: &Broken) -> Option<String> {
     at_best
         .is_some_and(|best| best.holds || best.undecided)
         .then(|| format!(", but {} were still in flight when the recording ended", run.in_flight))
 }
 
-pub(super) fn starved_nodes(Broken { run, limit, report, .. }: &Broken) -> Option<String> {
-    let percent = run.starvation?;
-    limit
-        .is_none_or(|limit| limit.resource().is_none() && delays_can_break(limit, report.value))
-        .then(|| format!(", but other programs used {percent:.0} % of the CPUs"))
+pub(super) fn not_measured(case: &Broken) -> Option<String> {
+    [unread_responses, defective_client, ended_early, still_in_flight]
+        .iter()
+        .find_map(|grounds| grounds(case))
 }

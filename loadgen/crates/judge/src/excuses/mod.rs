@@ -1,13 +1,12 @@
 //! The table of excuses: the reasons for which something that looks like a failure does not fail a run.
 
+mod disturbed;
 mod doubts;
 mod incidents;
 mod limits;
-mod starved;
 
 use std::time::Duration;
 
-use loadgen_cluster::supervision::SUCCESSFUL_START;
 use loadgen_record::{
     excused::Excused,
     limit::LimitReport,
@@ -15,24 +14,22 @@ use loadgen_record::{
     quantity::counted,
 };
 
-pub(crate) use self::limits::Delayed;
+pub(crate) use self::disturbed::Delayed;
+pub use self::{
+    disturbed::{can_detect_starvation, starvation},
+    incidents::{Hit, Incident, Symptom},
+    limits::Circumstances,
+};
 use self::{
     doubts::{Case, Grounds},
     limits::Broken,
-};
-pub use self::{
-    incidents::{Hit, Incident, Symptom},
-    limits::Circumstances,
-    starved::{can_detect_starvation, starvation},
 };
 use crate::{Doubt, Finding, InjectedFault, Kind, Member, Observations, Rule, Variant};
 
 /// Requests must go unanswered for this long to show that a system does not serve, s.
 pub const DECIDING_S: f64 = 3.0;
 /// Clients back off, and a program may take a while to notice an error.
-const AFTERMATH: Duration = Duration::from_secs(15);
-/// A program notices a broken connection when it next uses it, or when that times out.
-const RECONNECT: Duration = Duration::from_secs(60);
+pub(crate) const AFTERMATH: Duration = Duration::from_secs(15);
 
 /// What an excuse makes of a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,31 +40,9 @@ pub enum Effect {
     Doubt,
 }
 
-/// Which member a fault has to hit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
-    /// The one that has failed.
-    Own,
-    /// Another one.
-    Other,
-    /// Any.
-    Any,
-    /// The excuse needs no fault.
-    NoFault,
-}
-
-/// For how long a fault is an excuse.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Bound {
-    /// Until this long after its heal.
-    AfterHeal(Duration),
-    /// Until this has happened, which the evidence shows.
-    Until(&'static str),
-}
-
 /// How the evidence of an excuse is examined.
 enum Test {
-    /// While the run goes on, for each fault within scope and bound.
+    /// While the run goes on, for each fault that has begun.
     AfterFault(fn(&Incident, &Hit) -> bool),
     /// The same without a fault.
     Alone(fn(&Incident) -> bool),
@@ -79,8 +54,10 @@ enum Test {
     Limit(fn(&Broken) -> Option<String>),
 }
 
-/// The name of the excuse for a deadline that the polling itself may have caused to be missed.
+/// The names of the excuses on which other decisions depend.
 pub const OWN_POLLING: &str = "own_polling";
+pub(crate) const LOST_CONNECTION: &str = "lost_connection";
+pub(crate) const CONTROL: &str = "control";
 
 /// A line in the table of excuses.
 pub struct Excuse {
@@ -88,288 +65,134 @@ pub struct Excuse {
     pub name: &'static str,
     /// What it makes of a failure.
     pub effect: Effect,
-    /// Which member a fault has to hit.
-    pub scope: Scope,
-    /// For how long that counts.
-    pub bound: Bound,
+    /// Until when it applies, for the manual.
+    pub until: &'static str,
     /// What it applies to, and the evidence that it needs, for the manual.
     pub about: &'static str,
-    test: Test,
+    /// Any of them is enough.
+    tests: &'static [Test],
 }
 
-const PROCESS_ENDS: Bound = Bound::Until("the process ends");
-const RUN_ENDS: Bound = Bound::Until("the run ends");
+const PROCESS_ENDS: &str = "the process ends";
+const RUN_ENDS: &str = "the run ends";
 
 /// All excuses. The first one that applies counts.
-pub const EXCUSES: [Excuse; 30] = [
+pub const EXCUSES: [Excuse; 13] = [
     Excuse {
         name: "disk_error",
         effect: Effect::Expected,
-        scope: Scope::Own,
-        bound: PROCESS_ENDS,
-        about: "A process exits after its disk has returned an error to it.",
-        test: Test::AfterFault(incidents::exits_after_disk_error),
+        until: "the process ends; for a panic that does not name the disk, 15 s after the heal",
+        about: "A member exits or logs a panic after its own disk has returned an error, or after `bit_rot`.",
+        tests: &[Test::AfterFault(incidents::follows_disk_error)],
     },
     Excuse {
         name: "start_without_dependency",
         effect: Effect::Expected,
-        scope: Scope::Other,
-        bound: Bound::Until("10 s after the heal, for the start"),
-        about: "In a Compose project, a member without a `restart` policy exits while it starts, and the fault can break connections.",
-        test: Test::AfterFault(incidents::fails_to_start),
+        until: "10 s after the heal, or the load begins",
+        about: "A member starts while another is away. In a Compose project it exits, and has no `restart` policy; or before the load, it logs a panic that names a connection error.",
+        tests: &[Test::AfterFault(incidents::fails_to_start), Test::Alone(incidents::panics_at_start)],
     },
     Excuse {
-        name: "lost_connection",
+        name: LOST_CONNECTION,
         effect: Effect::Expected,
-        scope: Scope::Any,
-        bound: Bound::AfterHeal(RECONNECT),
-        about: "A member with a `restart` policy exits. It ran during a fault that can break its connections, or failed to start just after one.",
-        test: Test::AfterFault(incidents::exits_after_lost_connection),
-    },
-    Excuse {
-        name: "slowed_down",
-        effect: Effect::Expected,
-        scope: Scope::Any,
-        bound: Bound::AfterHeal(SUCCESSFUL_START),
-        about: "A member with a `restart` policy exits. It ran during a `throttle`, a `clock`, or another member's `slow_sync` or `disk_hang`.",
-        test: Test::AfterFault(incidents::exits_when_slowed_down),
-    },
-    Excuse {
-        name: "panic_after_disk_fault",
-        effect: Effect::Expected,
-        scope: Scope::Own,
-        bound: Bound::AfterHeal(AFTERMATH),
-        about: "A member logs a panic or a failed assertion after `disk_error` or `disk_full`.",
-        test: Test::AfterFault(incidents::panics_after_disk_fault),
-    },
-    Excuse {
-        name: "panic_about_disk",
-        effect: Effect::Expected,
-        scope: Scope::Own,
-        bound: RUN_ENDS,
-        about: "It does so after `bit_rot`. Or the message names an I/O error or a full disk, after a fault that causes those.",
-        test: Test::AfterFault(incidents::panics_about_disk),
-    },
-    Excuse {
-        name: "panic_about_connection",
-        effect: Effect::Expected,
-        scope: Scope::Any,
-        bound: Bound::AfterHeal(RECONNECT),
-        about: "The message names a connection error.",
-        test: Test::AfterFault(|incident, _| incidents::panics_about_connection(incident)),
-    },
-    Excuse {
-        name: "panic_at_start",
-        effect: Effect::Expected,
-        scope: Scope::NoFault,
-        bound: Bound::Until("the load begins"),
-        about: "The message names a connection error, while other members may still be starting.",
-        test: Test::Alone(|incident| incident.at.is_zero() && incidents::panics_about_connection(incident)),
+        until: "60 s after the heal; 10 s if the fault breaks no connection",
+        about: "A member that ran during a fault, or failed to start just after it, exits and has a `restart` policy. A [control](verdict.md#the-control) shows that it does not exit without the fault. Or a member logs a panic that names a connection error.",
+        tests: &[Test::AfterFault(incidents::loses_connection)],
     },
     Excuse {
         name: "command_during_fault",
         effect: Effect::Expected,
-        scope: Scope::Any,
-        bound: Bound::Until("the command's first success after the heal"),
+        until: "the command's first success after the heal",
         about: "A [test command](../testing/commands.md#exit-codes) that may fail during faults does so, or a repeated one times out.",
-        test: Test::AfterFault(incidents::command_is_disturbed),
+        tests: &[Test::AfterFault(incidents::command_is_disturbed)],
     },
     Excuse {
-        name: "late_exit",
+        name: "late_lost_connection",
         effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: PROCESS_ENDS,
+        until: PROCESS_ENDS,
         about: "As for `lost_connection`, but later. The member is started again.",
-        test: Test::AfterFault(incidents::exits_after_lost_connection),
-    },
-    Excuse {
-        name: "late_panic",
-        effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: RUN_ENDS,
-        about: "As for `panic_about_connection`, but later.",
-        test: Test::AfterFault(|incident, _| incidents::panics_about_connection(incident)),
+        tests: &[Test::AfterFault(incidents::has_lost_connection)],
     },
     Excuse {
         name: "unanswered_poll",
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
+        until: RUN_ENDS,
         about: "A flow misses its deadline, and its last poll got no response, so the state of the job is unknown.",
-        test: Test::Alone(incidents::poll_is_unanswered),
+        tests: &[Test::Alone(incidents::poll_is_unanswered)],
     },
     Excuse {
         name: OWN_POLLING,
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
+        until: RUN_ENDS,
         about: "A flow misses its deadline, and its last polls got 429 or 503, or took over 250 ms and ten times as long as the fastest. Later flows may have queued behind those.",
-        test: Test::Alone(incidents::polls_overload),
+        tests: &[Test::Alone(incidents::polls_overload)],
     },
     Excuse {
-        name: "damaged_files",
+        name: "side_effect",
         effect: Effect::Doubt,
-        scope: Scope::Own,
-        bound: RUN_ENDS,
-        about: "A member crashed or did not recover after it had started from files that a fault had damaged.",
-        test: Test::Finding(doubts::damaged_files),
-    },
-    Excuse {
-        name: "shifted_waits",
-        effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: PROCESS_ENDS,
-        about: "The system stopped answering after a clock fault had left a thread waiting for a time of the shifted clock.",
-        test: Test::Finding(doubts::shifted_waits),
-    },
-    Excuse {
-        name: "unshifted_timers",
-        effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: PROCESS_ENDS,
-        about: "The system stopped answering, or that member crashed, after a clock fault that could not shift its timers.",
-        test: Test::Finding(doubts::unshifted_timers),
-    },
-    Excuse {
-        name: "untraced_syncs",
-        effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: RUN_ENDS,
-        about: "Data or a member was lost after a power cut, and Veil could not trace its calls of `sync_file_range`.",
-        test: Test::Finding(doubts::untraced_syncs),
-    },
-    Excuse {
-        name: "dead_connections",
-        effect: Effect::Doubt,
-        scope: Scope::Any,
-        bound: Bound::Until("a minute after the drop"),
-        about: "An outage, a broken implied limit, or lasting errors in a run without trials follow a silent drop of connections, which only a timeout reveals.",
-        test: Test::Finding(doubts::dead_connections),
+        until: "the run ends; for a clock, the process ends; for connections, a minute after the drop",
+        about: "The evidence of an earlier fault taints this kind of finding. Damaged files taint a member's crash or failure to recover; a clock that was only partly shifted, a lack of service or that member's crash; untraced calls of `sync_file_range`, a loss of data or of a member; a silent drop of connections, a lack of service in a run without trials.",
+        tests: &[Test::Finding(doubts::tainted), Test::Finding(doubts::dead_connections)],
     },
     Excuse {
         name: "overloaded_system",
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "After a trial, a request worked while the load was paused, but not under the load. Or it failed in part, at a higher rate than that of its baseline.",
-        test: Test::Finding(doubts::overloaded_system),
+        until: RUN_ENDS,
+        about: "After a trial, a request timed out under the load, but worked while the load was paused. Or a hunt had raised the scenario's rate when requests were slow or timed out, or a check or a log pattern failed.",
+        tests: &[Test::Finding(doubts::overloaded_system)],
     },
     Excuse {
-        name: "overloaded_machine",
+        name: "disturbed",
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "After a trial, requests were slow, or they or a start timed out, while the machine was overloaded. Timeouts are not excused if the requests had been prompt under such load.",
-        test: Test::Finding(doubts::overloaded_machine),
-    },
-    Excuse {
-        name: "raised_rate",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "Requests were slow or timed out, or a check or a log pattern failed, while a hunt had raised the scenario's rate.",
-        test: Test::Finding(doubts::raised_rate),
-    },
-    Excuse {
-        name: "machine_stalled",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: Bound::Until("the stall and its backlog are over"),
-        about: "A limit is met without the [stalls](verdict.md#machine-stalls) of the machine.",
-        test: Test::Delay(limits::machine_stalled),
-    },
-    Excuse {
-        name: "delayed_requests",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: Bound::Until("the delay is over"),
-        about: "A limit is met without the pauses of the load generator, or a latency limit without the delays of an overloaded machine.",
-        test: Test::Delay(limits::delayed_requests),
+        until: "the disturbance and its backlog are over",
+        about: "The finding is of service or of a limit, and the tester was [disturbed](verdict.md#a-busy-machine): the machine stalled, the load generator was late, or other programs took the CPUs.",
+        tests: &[
+            Test::Finding(disturbed::trial),
+            Test::Delay(disturbed::delayed),
+            Test::Limit(disturbed::whole_run),
+        ],
     },
     Excuse {
         name: "too_few_users",
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A limit on successes is broken, more flows were shed than failed, and the users were too few even for the system at its quickest.",
-        test: Test::Limit(limits::too_few_users),
+        until: RUN_ENDS,
+        about: "A limit on successes is exceeded, more flows were shed than failed, and the users were too few even for the system at its quickest.",
+        tests: &[Test::Limit(limits::too_few_users)],
     },
     Excuse {
-        name: "unread_responses",
+        name: "not_measured",
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A limit may be met with the responses that the load generator lacked the memory to read in time.",
-        test: Test::Limit(limits::unread_responses),
+        until: RUN_ENDS,
+        about: "A limit may be met with answers that Veil did not get: they were still in flight, the load generator lacked the memory to read them, or the run ended early, as by a mistake in one of your requests.",
+        tests: &[Test::Limit(limits::not_measured)],
     },
     Excuse {
-        name: "defective_client",
+        name: CONTROL,
         effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A limit is broken in a run that a mistake in one of your requests, or a failed load generator, has ended.",
-        test: Test::Limit(limits::defective_client),
-    },
-    Excuse {
-        name: "ended_early",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A count is too low in a run that has ended early, other than by `--abort-on-fail`.",
-        test: Test::Limit(limits::ended_early),
-    },
-    Excuse {
-        name: "late_generator",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A limit is broken, and the load generator or the run was more than 1 s late at an unknown time.",
-        test: Test::Limit(limits::late_generator),
-    },
-    Excuse {
-        name: "still_in_flight",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "A limit may be met with the requests that were in flight when the recording ended.",
-        test: Test::Limit(limits::still_in_flight),
-    },
-    Excuse {
-        name: "starved_nodes",
-        effect: Effect::Doubt,
-        scope: Scope::NoFault,
-        bound: RUN_ENDS,
-        about: "In a run without faults, a limit is broken while other programs [starve](verdict.md#machine-stalls) busy nodes.",
-        test: Test::Limit(limits::starved_nodes),
+        until: RUN_ENDS,
+        about: "A [control](verdict.md#the-control) without faults failed in the same way, or could not be made.",
+        tests: &[],
     },
 ];
+
+/// Each test with its excuse.
+fn tests() -> impl Iterator<Item = (&'static Excuse, &'static Test)> {
+    EXCUSES.iter().flat_map(|excuse| excuse.tests.iter().map(move |test| (excuse, test)))
+}
 
 impl Excuse {
     /// The one with this name.
     pub fn named(name: &str) -> Option<&'static Self> {
         EXCUSES.iter().find(|excuse| excuse.name == name)
     }
-
-    fn reaches(&self, incident: &Incident, hit: &Hit) -> bool {
-        let is_in_scope = match self.scope {
-            Scope::Own => incident.member == Some(hit.member),
-            Scope::Other => incident.member != Some(hit.member),
-            Scope::Any | Scope::NoFault => true,
-        };
-        let until = match self.bound {
-            Bound::AfterHeal(time) => hit.to.saturating_add(time),
-            Bound::Until(_) => Duration::MAX,
-        };
-        is_in_scope && (hit.from..=until).contains(&incident.at)
-    }
 }
 
 /// The excuse for an incident, and the index of the hit behind it: the first active one, or else the last one healed.
 pub fn explain(incident: &Incident, hits: &[Hit]) -> Option<(&'static Excuse, Option<usize>)> {
-    EXCUSES.iter().find_map(|excuse| match excuse.test {
+    tests().find_map(|(excuse, test)| match test {
         Test::AfterFault(applies) => {
             let all = hits.iter().enumerate().rev();
-            let causes = all.filter(|(_, hit)| excuse.reaches(incident, hit) && applies(incident, hit));
+            let causes = all.filter(|(_, hit)| hit.from <= incident.at && applies(incident, hit));
             causes.max_by_key(|(_, hit)| hit.to).map(|(index, _)| (excuse, Some(index)))
         }
         Test::Alone(applies) => applies(incident).then_some((excuse, None)),
@@ -377,11 +200,11 @@ pub fn explain(incident: &Incident, hits: &[Hit]) -> Option<(&'static Excuse, Op
     })
 }
 
-/// The excuse with which delays leave a limit undecided, and what that adds to its value.
-pub(crate) fn for_delayed(case: &Delayed) -> Option<(&'static str, String)> {
+/// What to add to the value of a limit that delays leave undecided.
+pub(crate) fn for_delayed(case: &Delayed) -> Option<String> {
     let applies = !case.judged.holds && limits::delays_can_break(case.limit, case.judged.value);
-    EXCUSES.iter().find_map(|excuse| match excuse.test {
-        Test::Delay(grounds) if applies => Some((excuse.name, grounds(case)?)),
+    tests().find_map(|(_, test)| match test {
+        Test::Delay(grounds) if applies => grounds(case),
         _ => None,
     })
 }
@@ -396,7 +219,7 @@ pub fn doubt_limits(run: &Circumstances, reports: &mut [LimitReport]) {
             .iter()
             .find(|limit| report.implied.is_none() && limit.text == report.text);
         let case = Broken { run, limit, report, at_best: run.at_best.get(place) };
-        let doubt = EXCUSES.iter().find_map(|excuse| match excuse.test {
+        let doubt = tests().find_map(|(_, test)| match test {
             Test::Limit(grounds) => grounds(&case),
             _ => None,
         });
@@ -479,8 +302,8 @@ pub(crate) fn in_doubt(run: &Observations) -> Vec<Finding> {
 /// Gives each failure its doubt, if there is one.
 pub(crate) fn cast_doubts(run: &Observations, findings: &mut [Finding]) {
     for finding in findings.iter_mut().filter(|finding| finding.is_failure()) {
-        finding.doubt = EXCUSES.iter().find_map(|excuse| {
-            let Test::Finding(grounds) = excuse.test else { return None };
+        finding.doubt = tests().find_map(|(excuse, test)| {
+            let Test::Finding(grounds) = test else { return None };
             grounds(&Case { run, finding }).map(|(fault, text)| Doubt { reason: excuse.name, fault, text })
         });
     }

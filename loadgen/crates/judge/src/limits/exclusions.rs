@@ -1,7 +1,7 @@
 //! Measures a limit with and without the stalls of the machine.
 
 use loadgen_record::{
-    limit::{LATEST_MS, LimitReport, Measured, Stalls},
+    limit::{LimitReport, Measured, Stalls},
     quantity::{percent, time},
 };
 use loadgen_scenario::{Limit, Metric};
@@ -15,8 +15,7 @@ pub const MAX_STALLED_SHARE: f64 = 0.95;
 /// The same for a limit that unanswered requests break. The more time is left out, the likelier it hides a real outage.
 const MAX_SHARE_FOR_LOSSES: f64 = 0.25;
 
-/// The stalls of a run as a limit is measured without them: none, all, and also competition for the CPU and pauses of
-/// the load generator.
+/// The stalls of a run as a limit is measured without them: none, all, and also the pauses of the load generator.
 #[derive(Debug)]
 pub struct Exclusions([Stalls; Self::COUNT]);
 
@@ -26,7 +25,7 @@ impl Exclusions {
 
     /// What the limits of a run with these stalls are judged without.
     pub fn of(stalls: &Stalls) -> Self {
-        Self([Stalls::default(), stalls.clone(), stalls.with_doubts()])
+        Self([Stalls::default(), stalls.clone(), stalls.with_pauses()])
     }
 
     /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.
@@ -42,7 +41,6 @@ impl Exclusions {
         let report = |place: usize| compare(limit, measure(place, &self.0[place]), ended_early);
         let stalls = &self.0[1];
         let mut judged = report(0);
-        let was_decided = !judged.undecided;
         if limit.excludes_stalls && !stalls.is_empty() {
             let had_samples = judged.samples > 0;
             let has_losses = !judged.holds && matches!(limit.metric, Metric::SuccessRate | Metric::Count(_));
@@ -63,14 +61,9 @@ impl Exclusions {
             without_stalls: &|| report(1),
             without_delays: &|| report(2),
         };
-        let pause_ms = stalls.longest_pause_ms();
         let doubt = excuses::for_delayed(&delayed);
-        let names_pause = doubt.as_ref().is_some_and(|(excuse, _)| *excuse == "delayed_requests");
         judged.undecided |= doubt.is_some();
-        judged.shown.extend(doubt.map(|(_, why)| why));
-        if was_decided && judged.undecided && pause_ms > LATEST_MS && !names_pause {
-            judged.shown += &format!("; the load generator was up to {} late itself", time(pause_ms));
-        }
+        judged.shown.extend(doubt);
         judged
     }
 }

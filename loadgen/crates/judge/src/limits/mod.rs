@@ -68,18 +68,24 @@ impl Condition {
     /// Observes it again without what stalls explain, unless it holds anyway.
     pub fn beside_stalls(stalls: &Stalls, observe: impl Fn(&Stalls) -> Self) -> Self {
         let whole = observe(&Stalls::default());
-        if whole.holds || stalls.is_empty() {
+        if whole.holds || (stalls.is_empty() && stalls.contended_share() == 0.0) {
             return whole;
         }
         match observe(stalls) {
             // Stalls can make a failure undecided, but not a pass.
             rest if rest.holds && !whole.unseen => Self {
                 unseen: true,
-                shown: format!("{}, but only while the machine stalled", whole.shown),
+                shown: format!("{}, but only while the machine stalled or was busy", whole.shown),
                 ..whole
             },
             rest => rest,
         }
+    }
+
+    /// The first of the worst. There is at least one.
+    pub(crate) fn worst(all: impl Iterator<Item = Self>) -> Self {
+        all.min_by_key(|one| (one.holds, one.holds || one.unseen))
+            .expect("all requests together have a result")
     }
 
     /// The report about its limit.

@@ -10,7 +10,7 @@ mod trials;
 
 use loadgen_record::properties::{Modality, Source};
 
-use crate::{Finding, Kind, Observations, Rule, excuses};
+use crate::{Finding, Kind, Observations, Rule, control, excuses};
 
 /// A line in the table of rules.
 pub struct RuleEntry {
@@ -40,12 +40,12 @@ pub const RULES: [RuleEntry; 10] = [
     },
     RuleEntry {
         findings: "`outage/no_outage`",
-        about: "There is no [outage without a fault](verdict.md#outages-without-a-fault).",
+        about: "There is no [outage](verdict.md#service) without a fault.",
         find: |run| Vec::from_iter(outage::longest(run)),
     },
     RuleEntry {
         findings: "`not_recovered/steady`, `undecided/steady`",
-        about: "After each trial, every request works [as well as before](verdict.md#as-well-as-before), and every command and check has a result.",
+        about: "After each trial, every request and flow [serves](verdict.md#service), and every command and check has a result.",
         find: trials::unsteady,
     },
     RuleEntry {
@@ -88,6 +88,11 @@ pub fn find(run: &Observations) -> Vec<Finding> {
     for finding in findings.iter_mut().filter(|one| one.rule != Rule::AsPlanned) {
         members::add_cause(run, finding);
         trials::attribute(run, finding);
+    }
+    control::apply(run, &mut findings);
+    // Trials that a usual failure has cut short prove nothing.
+    if findings.is_empty() {
+        findings.extend(plan::not_injected(run, usize::MAX));
     }
     // A crash explains why the run is not complete.
     if findings.iter().any(|finding| finding.kind == Kind::Crash && finding.is_failure()) {

@@ -36,7 +36,7 @@ fn outage(run: &Observations, &Silence { operation, span_s, usual_s }: &Silence)
     let (from_s, to_s) = unexplained_outage((began_s, span_s.1), &run.faults)?;
     let due = run.operations.due_between(from_s - Silence::SLOT_S, to_s);
     let lag_s = due.iter().filter_map(|one| one.send_error_ns()).max().unwrap_or(0) as f64 / 1e9;
-    let stalled_s = run.stalls.with_doubts().overlap_s(from_s, to_s).max(lag_s).max(run.stood_still_s);
+    let stalled_s = run.stalls.with_pauses().overlap_s(from_s, to_s).max(lag_s).max(run.stood_still_s);
     let asked = due.iter().filter(|one| operation.is_none_or(|kind| one.kind == kind)).count();
     (asked >= MIN_REQUESTS && to_s - from_s - stalled_s >= DECIDING_S.max(TIMES_LATENCY * usual_s))
         .then_some(Silence { operation, span_s: (from_s, to_s), usual_s })

@@ -6,11 +6,13 @@ use loadgen_scenario::When;
 use crate::{Finding, Kind, Observations, Rule, Variant};
 
 pub(super) fn find(run: &Observations) -> Vec<Finding> {
+    // No trial follows one that has failed.
+    let failed = run.trials.last().filter(|last| !last.subject.is_empty() || last.state == State::Violated);
     incomplete(run)
         .into_iter()
         .chain(ineffective_faults(run))
         .chain(no_requests(run))
-        .chain(not_injected(run))
+        .chain(not_injected(run, failed.map_or(usize::MAX, |last| last.first_fault)))
         .collect()
 }
 
@@ -46,11 +48,9 @@ fn no_requests(run: &Observations) -> Option<Finding> {
         .then(|| Finding::new(Kind::NoRequests, Rule::AsPlanned, "the run has no requests".to_owned()))
 }
 
-fn not_injected(run: &Observations) -> impl Iterator<Item = Finding> {
-    // No trial follows one that has failed.
-    let failed = run.trials.last().filter(|last| !last.subject.is_empty() || last.state == State::Violated);
-    let faults =
-        run.scenario.faults.iter().enumerate().take(failed.map_or(usize::MAX, |last| last.first_fault));
+/// Those among the first `due` faults of the scenario.
+pub(super) fn not_injected(run: &Observations, due: usize) -> impl Iterator<Item = Finding> {
+    let faults = run.scenario.faults.iter().enumerate().take(due);
     // The evidence says why a fault at a call was left out.
     let faults = faults.filter(|(index, _)| run.evidence.of(*index).iter().all(|row| row.what != MISSED));
     faults.filter(|(index, _)| run.faults.iter().all(|fault| fault.index != *index)).map(|(index, fault)| {

@@ -10,14 +10,12 @@ const MAX_CALLS: usize = 3;
 
 /// Only the last trial of a run can have failed.
 pub(super) fn unsteady(run: &Observations) -> Vec<Finding> {
-    let last = run.trials.last();
-    let moment = last.map_or("after the last heal".to_owned(), |last| {
-        let faults = run.faults.iter().filter(|fault| last.fault_numbers().contains(&fault.index));
-        match name_once(run, faults) {
-            names if names.is_empty() => "without a fault".to_owned(),
-            names => format!("{:.0} s after {names}", last.ended_s - last.healed_s),
-        }
-    });
+    let Some(last) = run.trials.last() else { return Vec::new() };
+    let faults = run.faults.iter().filter(|fault| last.fault_numbers().contains(&fault.index));
+    let moment = match name_once(run, faults) {
+        names if names.is_empty() => "without a fault".to_owned(),
+        names => format!("{:.0} s after {names}", last.ended_s - last.healed_s),
+    };
     let findings = run.unsteady.iter().filter_map(|one @ Unsteady { subject, detail, .. }| {
         let place = one.node.map(|id| format!(" at {}", run.label(id))).unwrap_or_default();
         let (kind, what) = match one.state {
@@ -37,7 +35,7 @@ pub(super) fn unsteady(run: &Observations) -> Vec<Finding> {
         Some(Finding {
             variant: Some(variant(subject.clone())),
             members: Vec::from_iter(one.node.map(|id| run.member(id))),
-            span_s: last.map(|last| (last.healed_s, last.ended_s)),
+            span_s: Some((last.healed_s, last.ended_s)),
             evidence: vec![detail.clone()],
             unsteady: Some(one.clone()),
             ..Finding::new(kind, Rule::Steady, format!("{subject} {what}: {detail}"))

@@ -7,45 +7,30 @@ use crate::verdict::Verdict;
 const ONLY_LIMITS: &str = "the scenario's only checks are limits, which a hunt drops because faults break them; replace them \
                            with answers of type = \"violation\", or add a [check]";
 
-/// Where faults have taken effect in decided runs.
+/// What a pass requires of the faults in decided runs, and they have not done.
 #[derive(Debug, Clone, Default)]
-pub struct Spread<'a> {
-    /// How many members are targets.
-    pub members: usize,
-    /// Those of them that no fault has hit.
-    pub missed: Vec<&'a str>,
-    /// How many types of faults apply to them.
-    pub kinds: usize,
-    /// How many of those took effect.
-    pub tried: usize,
-    /// How many other types did, such as those at calls.
-    pub others: usize,
+pub struct Gaps<'a> {
+    /// The members that were not killed or, if no kill is allowed, had no fault.
+    pub members: Vec<&'a str>,
+    /// The calls that write, and were not broken.
+    pub writes: Vec<String>,
 }
 
-impl Spread<'_> {
-    /// What is missing for a pass after this time.
-    fn gap(&self, seconds: f64) -> Option<String> {
-        let &Self { members, ref missed, kinds, tried, others } = self;
-        let what = match missed[..] {
-            [] if 2 * tried + others >= kinds => return None,
-            [] => format!("only {tried} of {kinds} types of faults took effect"),
-            _ => format!("no fault took effect on {}", missed.join(", ")),
+impl Gaps<'_> {
+    fn reason(&self) -> Option<String> {
+        let what = match (&self.members[..], &self.writes[..]) {
+            ([], []) => return None,
+            ([], [only]) => format!("the write `{only}` was not broken"),
+            ([], all @ [first, ..]) => format!("{} writes were not broken, such as `{first}`", all.len()),
+            (members, _) => format!("no fault took effect on {}, or no kill", members.join(", ")),
         };
-        // Later draws repeat earlier ones, so each missing type or member takes about twice the mean so far.
-        let for_kinds = kinds as f64 / tried.max(1) as f64;
-        let for_members = 2.0 * members as f64 / (members - missed.len()).max(1) as f64;
-        Some(format!(
-            "{what}; raise --time-limit to about {}m",
-            (seconds * for_kinds.max(for_members) / 60.0).ceil()
-        ))
+        Some(format!("{what}; raise --time-limit"))
     }
 }
 
 /// What a hunt has seen.
 #[derive(Debug, Clone, Default)]
 pub struct Hunt<'a> {
-    /// How long it has taken.
-    pub seconds: f64,
     /// How many runs it has made.
     pub runs: u64,
     /// How many of those were undecided.
@@ -58,12 +43,10 @@ pub struct Hunt<'a> {
     pub open_doubt: Option<&'a str>,
     /// Whether limits were dropped from a scenario that checks nothing else.
     pub checks_nothing: bool,
-    /// Whether the control of excused exits has not come to its end.
-    pub has_unchecked_exits: bool,
     /// Whether any fault took effect in a decided run.
     pub has_faults: bool,
-    /// Where they did.
-    pub spread: Spread<'a>,
+    /// Where none did.
+    pub gaps: Gaps<'a>,
     /// A request with a rule, if none of those ever succeeded.
     pub unanswered: Option<&'a str>,
     /// Whether memory kept growing.
@@ -79,14 +62,10 @@ impl Hunt<'_> {
             when(failures > 0, &format!("{} in {}", counted(failures, "finding"), counted(runs, "run"))),
             self.interrupted.or(self.open_doubt).map(str::to_owned),
             when(runs == 0, "no run ended in time; raise --time-limit"),
-            when(
-                self.has_unchecked_exits,
-                "members have exited, and a control without faults did not work to its end",
-            ),
             when(self.checks_nothing, ONLY_LIMITS),
             when(!self.has_faults, "no fault took effect in a decided run"),
             when(2 * undecided > runs, &format!("{undecided} of {runs} runs were undecided")),
-            self.spread.gap(self.seconds),
+            self.gaps.reason(),
             self.unanswered.map(|name| {
                 format!("{name} never succeeded, so its rule was not tested; see `evaluation try`")
             }),

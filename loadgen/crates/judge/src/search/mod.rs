@@ -1,19 +1,16 @@
-//! What a search, such as a hunt, makes of the findings of its runs: which are accepted, and whether a fault is to blame.
+//! What a search, such as a hunt, makes of the findings of its runs.
 
 mod conclusion;
 
-use std::{collections::BTreeMap, time::Duration};
-
 use loadgen_record::{
-    excused::Excused,
     interruption::Cause,
-    properties::{Harm, Modality, Source},
+    properties::{Harm, Source},
 };
 use loadgen_scenario::{Accepted, Fault, Scenario};
 use serde::{Deserialize, Serialize};
 
-pub use self::conclusion::{Hunt, Replay, Spread};
-use crate::{Finding, Kind, Rule, Variant, steady::Count};
+pub use self::conclusion::{Gaps, Hunt, Replay};
+use crate::{Finding, Kind, Rule, Variant, control, excuses};
 
 /// A finding, as a run passes it to its search.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -29,10 +26,6 @@ pub struct Found {
     pub is_lateness: bool,
     /// Whether a request no longer works.
     pub is_outage: bool,
-    /// Whether that request is only slow.
-    pub is_slowness: bool,
-    /// Its name and its errors.
-    pub errors: Option<(String, Count)>,
     /// Whether a checker found it in the history. Its trial is then only a guess.
     pub is_anomaly: bool,
     /// See [`Finding::is_accepted_with_cause`].
@@ -41,8 +34,6 @@ pub struct Found {
     pub harm: Option<Harm>,
     /// Whether its signature names the cause, and not only a symptom.
     pub has_cause: bool,
-    /// Whether the load alone could cause it, so that a fault is only blamed after a control.
-    pub needs_control: bool,
     /// Whether it is in a doubt that trying it again would not remove.
     pub stays_in_doubt: bool,
     /// The finding in a sentence.
@@ -58,34 +49,21 @@ pub struct Found {
 impl Found {
     /// One of `all` findings of a run of this scenario.
     pub fn of(found: &Finding, all: &[Finding], scenario: &Scenario) -> Self {
-        let is_late = match (&found.rule, &found.variant) {
-            (Rule::Property(Source::Response, _), Some(Variant::Property(name))) => {
-                has_only_deadlines(scenario, name)
-            }
-            (rule, _) => matches!(rule, Rule::Steady | Rule::Property(_, Modality::Eventually)),
-        };
-        let errors = found.unsteady.as_ref().filter(|one| one.failed > 0 && one.failed < one.requests);
-        let is_slowness = matches!(found.variant, Some(Variant::Slow(_)));
         Self {
-            caveat: caveat(found, scenario, is_late).map(str::to_owned),
+            caveat: caveat(found, scenario).map(str::to_owned),
             signature: found.signature(),
             other_signatures: found.other_signatures().iter().map(ToString::to_string).collect(),
             takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
             is_lateness: found.is_lateness() || found.kind >= Kind::Incomplete,
             is_outage: found.rule == Rule::Steady,
-            is_slowness,
-            errors: errors
-                .filter(|_| !is_slowness)
-                .map(|one| (one.subject.clone(), Count { all: one.requests, bad: one.failed })),
             is_anomaly: matches!(found.rule, Rule::Check(_)),
             is_accepted_with_cause: found.is_accepted_with_cause(all),
             harm: found.harm,
             has_cause: found.cause.is_some(),
-            needs_control: is_slowness || (is_late && found.trial > Some(0)),
             stays_in_doubt: found
                 .doubt
                 .as_ref()
-                .is_some_and(|doubt| doubt.reason == crate::excuses::OWN_POLLING),
+                .is_some_and(|doubt| [excuses::OWN_POLLING, excuses::CONTROL].contains(&doubt.reason)),
             text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
             trial: found.trial,
             doubted_fault: found.doubt.as_ref().and_then(|doubt| doubt.fault),
@@ -106,7 +84,8 @@ impl Found {
 }
 
 /// Why the trial of a finding may not be its cause.
-fn caveat(found: &Finding, scenario: &Scenario, is_late: bool) -> Option<&'static str> {
+fn caveat(found: &Finding, scenario: &Scenario) -> Option<&'static str> {
+    let is_late = control::applies_to(found, scenario);
     let has_deadline = |name: &str| {
         let flows = scenario.cluster.client().into_iter().flat_map(|client| client.flows.values());
         flows.flat_map(|flow| &flow.steps).any(|step| step.request == name && step.deadline().is_some())
@@ -133,14 +112,6 @@ fn caveat(found: &Finding, scenario: &Scenario, is_late: bool) -> Option<&'stati
     }
 }
 
-/// Whether the only wrong answer to a request is that to a poll at its deadline.
-fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
-    let Some(requests) = scenario.cluster.http_requests() else {
-        return false;
-    };
-    requests.get(name).is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))
-}
-
 /// Whether a finding says that a fault could not be carried out.
 pub fn is_fault_error(finding: &Finding) -> bool {
     matches!(finding.variant, Some(Variant::Interruption(Cause::FaultFailed | Cause::NoTarget)))
@@ -162,87 +133,6 @@ pub fn spoils_run(finding: &Finding, has_trials: bool) -> Option<String> {
         (Kind::Incomplete, _) => finding.evidence.first().cloned(),
         (Kind::Undecided, Rule::Check(_) | Rule::Property(..)) => Some(finding.reason()),
         _ => None,
-    }
-}
-
-/// Of the members whose exits may merely have coincided with a fault, how often the one with the fewest has exited.
-pub fn exits_to_control(excused: &[Excused]) -> Option<u64> {
-    let mut exits = BTreeMap::<&str, u64>::new();
-    for one in excused.iter().filter(|one| matches!(&*one.excuse, "lost_connection" | "slowed_down")) {
-        *exits.entry(&one.subject).or_default() += one.count;
-    }
-    exits.into_values().min()
-}
-
-/// How long a control without faults has to be after a run of this length, if it needs one. Three times the mean time between
-/// its exits give a [power](power_of_control) of 95 %.
-pub fn control_for_exits(excused: &[Excused], run: Duration) -> Option<Duration> {
-    Some(run.mul_f64((3.0 / exits_to_control(excused)? as f64).min(1.0)))
-}
-
-/// The probability that a control shows an exit of the member with the fewest in `load_s`, if they come at random.
-pub fn power_of_control(excused: &[Excused], load_s: f64, control_s: f64) -> Option<f64> {
-    Some(1.0 - (-(exits_to_control(excused)? as f64) * control_s / load_s).exp())
-}
-
-/// What a fresh copy has shown under as many requests, but without a fault.
-pub struct Control<'a> {
-    /// Its failures.
-    pub failures: Vec<&'a Found>,
-    /// What it has left in doubt.
-    pub doubts: Vec<&'a Found>,
-    /// The errors of each request.
-    pub errors: &'a BTreeMap<String, Count>,
-    /// Whether it has worked until its planned end.
-    pub has_ended_steady: bool,
-}
-
-/// What a control makes of a failure.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Blame {
-    /// It needs the fault.
-    Fault,
-    /// The request becomes slow anyway, as when a table grows. That is no failure.
-    Age,
-    /// The load alone may have caused it. The text does not name the fault.
-    Unknown(String),
-}
-
-/// Compares a failure with its control; `None` if that could not be run.
-pub fn blame(failure: &Found, control: Option<&Control>) -> Blame {
-    let unchecked = |why: &str| Blame::Unknown(format!("{}, but {why}", failure.text));
-    if failure.is_slowness && failure.trial == Some(0) {
-        return Blame::Age;
-    }
-    let Some(control) = control else { return unchecked("no control without faults was run") };
-    let is_same = |one: &&&Found| failure.has_signature(&one.signature);
-    if let Some(same) = control.failures.iter().find(is_same) {
-        let advice = match failure.harm {
-            Some(_) => {
-                "the load alone causes that, so it is a race that needs no fault, or the rule is wrong"
-            }
-            None => "the load alone causes that, as when it uses up a quota",
-        };
-        return if failure.is_slowness {
-            Blame::Age
-        } else {
-            Blame::Unknown(format!("{}; {advice}", same.text))
-        };
-    }
-    if let Some(same) = control.doubts.iter().find(is_same) {
-        return Blame::Unknown(same.text.clone());
-    }
-    if !control.has_ended_steady {
-        let first = control.failures.iter().chain(&control.doubts).next();
-        let first = first.map(|one| format!(": {}", one.text)).unwrap_or_default();
-        return unchecked(&format!("a control without faults did not work to its end either{first}"));
-    }
-    match failure.errors.as_ref().and_then(|(name, own)| Some((name, own, *control.errors.get(name)?))) {
-        Some((name, own, other)) if !own.exceeds(other) => Blame::Unknown(format!(
-            "{name} fails without a fault too: {} of {} requests, which is within noise of the {} of {} after one",
-            other.bad, other.all, own.bad, own.all
-        )),
-        _ => Blame::Fault,
     }
 }
 

@@ -119,7 +119,7 @@ fn timed_out_ns(operation: &Operation, timeout: Duration) -> Option<u64> {
 }
 
 impl Population {
-    /// Counts operations of this scenario, without the time that they spent in `stalls`.
+    /// Counts operations of this scenario, without those that `stalls` have disturbed.
     pub fn of_scenario(
         operations: impl IntoIterator<Item = Operation>,
         scenario: &Scenario,
@@ -140,10 +140,10 @@ impl Population {
             let is_unknown = operation.outcome == OutcomeKind::Unknown;
             let is_error =
                 is_unknown && operation.wait_ns().is_some_and(|ns| Duration::from_nanos(ns) < error_below);
-            let Some(operation) = stalls.discount(&operation) else {
+            if stalls.disturbs(&operation) {
                 population.stalled += 1;
                 continue;
-            };
+            }
             let late_ns = operation.send_error_ns().unwrap_or(0);
             let timed_out_ns = timed_out_ns(&operation, timeout).filter(|_| !is_error);
             let wait_ns = operation.latency_ns().or(timed_out_ns);

@@ -30,8 +30,8 @@ const QUEUEING: f64 = 0.1;
 const MAX_QUEUEING_S: f64 = 0.1;
 /// If a wait had more time than this without a stall, the system could have answered, s.
 const MAX_UNSTALLED_S: f64 = 0.1;
-/// An overloaded machine explains latencies of up to this multiple.
-const CONTENDED_SLOWER: i64 = 10;
+/// A success says nothing about the system's latency if stalls took this share of it.
+const DISTURBING: f64 = 0.25;
 /// An operation waits for a processor at most about this often, each time as long as the probe.
 const WAKE_UPS: f64 = 10.0;
 
@@ -83,10 +83,8 @@ pub struct Stalls {
     excluded: Spans,
     /// When other programs competed for the CPU. This slows everything down, without a stall.
     contended: Spans,
-    /// Whether latencies in those times are given the benefit of the doubt.
-    doubts_contended: bool,
-    /// By how much they are shortened at most, ns.
-    contention_ns: i64,
+    /// By how much that can have delayed an operation.
+    contention_ms: f64,
     /// When the run itself kept the machine busy.
     own: Spans,
     /// When the disk mostly flushed the data of the run.
@@ -155,9 +153,8 @@ impl Stalls {
             stalls,
             measured,
             excluded,
-            contention_ns: contention_delay_ns(machine, &contended),
+            contention_ms: contention_delay_ms(machine, &contended),
             contended,
-            doubts_contended: false,
             own: Spans::of(busy.iter().chain(flushing.iter()).chain(computing.iter())),
             flushing,
             pauses,
@@ -176,7 +173,7 @@ impl Stalls {
         self.flushing.contains(at_s)
     }
 
-    /// Whether it is known when the load generator was so late. If not, nothing can be subtracted, and all is in doubt.
+    /// Whether it is known when the load generator was so late. If not, no request can be left out, and all are in doubt.
     pub fn locates(&self, late_ms: f64) -> bool {
         2.0 * self.longest_pause_ms() >= late_ms
     }
@@ -231,42 +228,38 @@ impl Stalls {
         }
     }
 
-    /// An operation without the time that it spent in stalls. `None` if it says nothing about the system: stalls
-    /// explain its wait, and it was due in one or got no answer.
-    pub fn discount(&self, operation: &Operation) -> Option<Operation> {
-        if self.is_empty() && !self.doubts_contended {
-            return Some(*operation);
+    /// Whether an operation says nothing about the system: stalls explain its failure, or much of its latency.
+    pub fn disturbs(&self, operation: &Operation) -> bool {
+        if self.is_empty() {
+            return false;
         }
         let due_s = operation.due_s();
         let done_s = operation.done_s().unwrap_or(due_s);
-        let is_exposed = operation.outcome != OutcomeKind::Ok || self.excluded.contains(due_s);
-        if is_exposed && self.explain(due_s, done_s) {
-            return None;
+        match operation.outcome {
+            OutcomeKind::Ok => self.overlap_s(due_s, done_s) > DISTURBING * (done_s - due_s),
+            _ => self.explain(due_s, done_s),
         }
-        let slower =
-            if self.doubts_contended && self.contended.contains(due_s) { CONTENDED_SLOWER } else { 1 };
-        let earlier = |at_ns: i64| {
-            let stalled_ns = (self.overlap_s(due_s, at_ns as f64 / 1e9) * 1e9) as i64;
-            let wait_ns = at_ns - operation.due_ns - stalled_ns;
-            operation.due_ns + (wait_ns / slower).max(wait_ns.saturating_sub(self.contention_ns))
-        };
-        Some(match operation.outcome {
-            OutcomeKind::Ok => {
-                operation.at(operation.sent_ns().map(earlier), operation.done_ns().map(earlier))
-            }
-            _ => *operation,
-        })
     }
 
-    /// Whether other programs ever competed for the CPU.
-    pub fn has_contention(&self) -> bool {
-        !self.contended.is_empty()
+    /// Whether other programs competed for the CPUs at some moment.
+    pub fn is_contended(&self, at_s: f64) -> bool {
+        self.contended.contains(at_s)
     }
 
-    /// The same stalls, with all that casts doubt on a failure: that competition, and pauses of the load generator.
-    pub fn with_doubts(&self) -> Self {
+    /// For which share of the load they did.
+    pub fn contended_share(&self) -> f64 {
+        self.contended.overlap_s(0.0, f64::MAX) / self.measured_s.0.max(f64::MIN_POSITIVE)
+    }
+
+    /// By how much that can have delayed an operation.
+    pub fn contention_ms(&self) -> f64 {
+        self.contention_ms
+    }
+
+    /// The same stalls, with the pauses of the load generator.
+    #[must_use]
+    pub fn with_pauses(&self) -> Self {
         Self {
-            doubts_contended: true,
             measured: Spans::of(self.measured.iter().chain(self.pauses.iter())),
             excluded: Spans::of(self.excluded.iter().chain(self.paused.iter())),
             ..self.clone()
@@ -350,12 +343,12 @@ fn pauses(operations: Rows<'_, Operation>, machine: &[MachineSample], down: &Spa
     Spans::of(pauses)
 }
 
-/// How long competition for the CPU can have delayed an operation, ns, by the usual delay of the probe in those times.
-fn contention_delay_ns(machine: &[MachineSample], contended: &Spans) -> i64 {
+/// How long competition for the CPU can have delayed an operation, by the usual delay of the probe in those times.
+fn contention_delay_ms(machine: &[MachineSample], contended: &Spans) -> f64 {
     let timers = machine
         .iter()
         .filter(|sample| sample.metric == MachineMetric::TimerLateMs && contended.contains(sample.from_s));
-    // Longer delays are stalls, and are subtracted as such.
+    // Longer delays are stalls.
     let delays: Distribution = timers.map(|sample| sample.value.min(MIN_STALL_MS)).collect();
-    (WAKE_UPS * delays.quantile(0.5).unwrap_or(0.0) * 1e6) as i64
+    WAKE_UPS * delays.quantile(0.5).unwrap_or(0.0)
 }

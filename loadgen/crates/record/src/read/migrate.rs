@@ -75,6 +75,16 @@ pub(crate) fn migrate(folder: &Path, run: &mut RunDirectory) {
     for event in run.events.iter_mut().filter(|event| event.event == EventKind::Leader) {
         event.invoked_s = (event.completed_s - unseen_s).max(event.completed_s.min(0.0));
     }
+    for row in &mut run.excused {
+        let today = match &*row.excuse {
+            "panic_after_disk_fault" | "panic_about_disk" => "disk_error",
+            "panic_at_start" => "start_without_dependency",
+            "slowed_down" | "panic_about_connection" => "lost_connection",
+            "late_exit" | "late_panic" => "late_lost_connection",
+            _ => continue,
+        };
+        today.clone_into(&mut row.excuse);
+    }
     if patch == 0 && run.scenario.pass.history == [NoLostAck, Quota, Converged] {
         // These were all checks, so the scenario need not have named them.
         run.scenario.pass.history = HistoryCheck::ALL.to_vec();

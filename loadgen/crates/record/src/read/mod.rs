@@ -186,6 +186,8 @@ pub struct RunDirectory {
     pub not_recorded: Vec<Unrecorded>,
     /// The summary that another version of the program wrote about the run.
     pub original: Option<OriginalSummary>,
+    /// The control without faults, or why it could not be made; `None` if none was asked for.
+    pub control: Option<Result<Arc<Self>, String>>,
 }
 
 impl RunDirectory {
@@ -255,6 +257,10 @@ impl RunDirectory {
         run.exits = exits::read(path, &run, |log, _| exits::recorded(path, log));
         run.original = OriginalSummary::read(path, &run.manifest);
         migrate::migrate(path, &mut run);
+        // A control has no faults, and so no control of its own.
+        if !run.scenario.faults.is_empty() || !run.trials.is_empty() {
+            run.control = read_control(path)?;
+        }
         Ok(run)
     }
 
@@ -351,6 +357,7 @@ impl RunDirectory {
             tasks: Vec::new(),
             not_recorded: Vec::new(),
             original: None,
+            control: None,
         }
     }
 
@@ -475,6 +482,15 @@ impl RunDirectory {
         ids.dedup();
         ids
     }
+}
+
+fn read_control(run: &Path) -> Result<Option<Result<Arc<RunDirectory>, String>>, RunDirectoryError> {
+    let folder = run.join(file::CONTROL);
+    // A link could lead back to the run.
+    if folder.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+        return Ok(Some(Ok(RunDirectory::open_lean(&folder)?.into())));
+    }
+    Ok(if_present(&run.join(file::CONTROL_ERROR), |path| untrusted::read_text(path, 1 << 20))?.map(Err))
 }
 
 fn kept(run: &Path) -> Vec<String> {

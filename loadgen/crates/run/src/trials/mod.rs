@@ -10,8 +10,9 @@ use std::{cell::Cell, path::Path, sync::Arc, time::Duration};
 
 use loadgen_cluster::Cluster;
 use loadgen_judge::{
+    control,
     excuses::Hit,
-    steady::{Confidence, Endpoints, may_cure},
+    service::{Confidence, Endpoints, may_cure},
 };
 use loadgen_record::{
     evidence::finding,
@@ -23,7 +24,7 @@ use loadgen_record::{
 use loadgen_scenario::{After, Fault, Load, OutcomeKind, Scenario, Stage, Trigger};
 use tokio::{
     sync::{Notify, watch},
-    time::{Instant, sleep, sleep_until, timeout, timeout_at},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use veil_env::executor;
 
@@ -33,13 +34,17 @@ use crate::{
     injection::{Injected, Injector, Progress, crash_point, evidence::Recorder, healthy::Watch as Health},
     recovery::POLL_INTERVAL,
     rules::Rules,
-    search::{Members, Status},
+    search::{Members, Status, Terms},
 };
 
 /// How long a built-in system gets to recover.
 const RECOVERY: Duration = Duration::from_secs(60);
-/// How long the first fault waits at most to see what is normal.
-const BASELINE: Duration = Duration::from_secs(8);
+/// How long the answers are gathered at most that make half of a reference.
+const HALF_REFERENCE: Duration = Duration::from_secs(4);
+/// How many such halves are tried until two agree.
+const MAX_HALVES: u32 = 5;
+/// How long before a late first fault the reference begins.
+const LONGEST_REFERENCE: Duration = Duration::from_secs(30);
 /// How long a fault that may cure the system waits at most to see whether it needs a cure.
 const BEFORE_CURE: Duration = Duration::from_secs(3);
 /// A shorter absence of a member may well go unnoticed.
@@ -176,6 +181,7 @@ impl Trials<'_> {
         let mut written = Fault::trials(&scenario.faults);
         let mut scanned = Duration::ZERO;
         sleep_until(self.start).await;
+        self.steady.count_anew(&mut endpoints);
         let waited = self.steady.wait(&mut endpoints, None, self.limit(course), stop).await;
         waited.map_err(|found| not_ready(with_advice(found, &scenario.load)))?;
         course.trials[0].ended_s = self.now_s();
@@ -185,60 +191,50 @@ impl Trials<'_> {
             async |limit| matches!(timeout(limit, health.until_healthy(&*self.cluster)).await, Ok(Ok(())));
         let shows_health = self.options.chooser().is_some()
             && scenario.cluster.names_leader()
-            && is_healthy(BASELINE / 2).await;
-        let mut has_just_recovered = false;
+            && is_healthy(HALF_REFERENCE).await;
+        let (mut since, mut is_idle) = (Instant::now(), false);
+        self.learn_reference(&mut endpoints, stop).await;
         loop {
-            let since = Instant::now();
-            // The answers since the system worked again count too.
-            if !std::mem::take(&mut has_just_recovered) {
-                self.steady.watch_anew();
-            }
-            let cure_due = since + BEFORE_CURE.saturating_sub(self.steady.loaded());
             self.scan(course, &mut scanned).await?;
-            if self.options.chooser().is_some() && scenario.observes_calls() {
-                // The search then knows the calls that need no fault.
-                self.steady.gather(since + BASELINE, |period| endpoints.wanted_for_baseline(period)).await;
-            }
             let next = match self.options.chooser() {
                 Some(_) if shows_health && !is_healthy(self.limit(course) / 4).await => None,
-                Some(_) => self.choose(course).await,
+                Some(_) => self.choose(course, &endpoints).await,
                 None => written.next().map(<[Fault]>::to_vec),
             };
             let due = match next.as_deref() {
                 Some([first, ..]) => (self.start + first.at)
                     .max(since + first.trigger.map_or(Duration::ZERO, |trigger| trigger.wait)),
-                Some([]) => since + ASK_AGAIN,
+                Some([]) => Instant::now() + ASK_AGAIN,
                 None => self.start + scenario.load.length(),
             };
-            let mut stopped = stop.clone();
-            if timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
+            // While a search waits, the run gathers the answers that its end needs.
+            let waits = next.as_ref().is_some_and(Vec::is_empty);
+            let wanted =
+                |endpoints: &Endpoints| if waits { endpoints.wanted(Confidence::High) } else { Vec::new() };
+            self.steady.gather(&mut endpoints, due..due, wanted, stop).await;
+            let mut confidence = Confidence::Provisional;
+            if next.is_none() {
+                confidence = self.close(&mut endpoints, stop).await;
+            } else if course.trials.len() > 1 && next.iter().flatten().any(may_cure) {
+                let times = since
+                    ..since
+                        + BEFORE_CURE.saturating_sub(self.steady.loaded().saturating_sub(since.elapsed()));
+                self.steady
+                    .gather(&mut endpoints, times, |endpoints| endpoints.wanted(Confidence::Likely), stop)
+                    .await;
+            }
+            if *stop.borrow() {
                 return Err(ended(State::Interrupted));
             }
-            // At a lower rate, such as that of a warm-up, a baseline may have fewer errors.
-            let rate_at = |at: Instant| scenario.load.rate_at(at - self.start);
-            let mut baseline_due = since + BASELINE;
-            if course.trials.len() == 1 && rate_at(Instant::now()) > rate_at(since) {
-                self.steady.watch_anew();
-                baseline_due = Instant::now() + BASELINE;
-            }
-            self.steady.gather(baseline_due, |period| endpoints.wanted_for_baseline(period)).await;
-            if course.trials.len() > 1 && next.iter().flatten().any(may_cure) {
-                self.steady.gather(cure_due, |period| endpoints.wanted(period, Confidence::Likely)).await;
-            }
             // The last trial may have a late effect, and a long wait may hide a failure that needs no fault.
-            let is_disturbed = endpoints.learn(&self.steady.observed().answers);
-            let is_strict = self.options.chooser().is_some() || scenario.pass.error_tolerance.is_some();
-            let confidence = match &next {
-                None if is_strict => Some(Confidence::High),
-                None => Some(Confidence::Likely),
-                Some(faults) => (is_disturbed || faults.is_empty()).then_some(Confidence::Provisional),
-            };
-            if confidence.is_some() {
+            let has_waited = std::mem::replace(&mut is_idle, waits) && !waits;
+            if next.is_none() || has_waited || !endpoints.wanted(confidence).is_empty() {
                 // A search that would inject its first fault at once is still at the start.
                 let is_start = course.trials.len() == 1
                     && self.options.chooser().is_some()
                     && next.iter().flatten().next().is_some_and(|first| first.at.is_zero());
-                let waited = self.steady.wait(&mut endpoints, confidence, self.limit(course), stop).await;
+                let waited =
+                    self.steady.wait(&mut endpoints, Some(confidence), self.limit(course), stop).await;
                 waited
                     .map_err(|found| {
                         if course.trials.len() == 1 { with_advice(found, &scenario.load) } else { found }
@@ -251,9 +247,57 @@ impl Trials<'_> {
             };
             if !faults.is_empty() {
                 self.trial(faults, course, &mut endpoints, stop).await?;
-                has_just_recovered = true;
+                since = Instant::now();
             }
         }
+    }
+
+    fn terms(&self) -> Terms {
+        self.options.chooser().map(|search| search.terms()).unwrap_or_default()
+    }
+
+    /// Watches the system before its first fault, until two periods in a row agree. By then, its caches are warm, and it has used
+    /// up the burst of a rate limit.
+    async fn learn_reference(&self, endpoints: &mut Endpoints<'_>, stop: &watch::Receiver<bool>) {
+        let Scenario { load, faults, .. } = &self.options.scenario;
+        let (Terms { warm_up, controlled, .. }, now) = (self.terms(), self.start.elapsed());
+        let first = match faults.first().filter(|_| self.options.chooser().is_none()) {
+            Some(fault) => fault.at,
+            None => load.stages.iter().filter(|stage| stage.warmup).map(|stage| stage.length).sum(),
+        };
+        let mut from = first.saturating_sub(LONGEST_REFERENCE).max(now);
+        // At a lower rate, such as that of a warm-up, there may be fewer errors.
+        if load.rate_at(first) > load.rate_at(from) {
+            from = from.max(first);
+        }
+        let shortest = first.saturating_sub(from).max(warm_up) / 2;
+        self.steady.gather(endpoints, self.start + from..self.start + from, |_| Vec::new(), stop).await;
+        for _ in 0..MAX_HALVES {
+            self.steady.count_anew(endpoints);
+            let times = Instant::now() + shortest..Instant::now() + shortest.max(HALF_REFERENCE);
+            self.steady.gather(endpoints, times, Endpoints::wanted_for_reference, stop).await;
+            if endpoints.learn(&controlled) {
+                break;
+            }
+        }
+    }
+
+    /// Gathers the answers after the last trial. Returns how sure the run then has to be that every request works.
+    async fn close(&self, endpoints: &mut Endpoints<'_>, stop: &watch::Receiver<bool>) -> Confidence {
+        let is_strict =
+            self.options.chooser().is_some() || self.options.scenario.pass.error_tolerance.is_some();
+        match self.terms().closing {
+            None if is_strict => return Confidence::High,
+            None => {}
+            Some(time) => {
+                let times = Instant::now()..Instant::now() + time;
+                self.steady
+                    .gather(endpoints, times, |endpoints| endpoints.wanted(Confidence::High), stop)
+                    .await;
+            }
+        }
+        // A request that has once seemed to fail may be a finding, which is worth more time.
+        if is_strict && endpoints.has_relapses() { Confidence::High } else { Confidence::Likely }
     }
 
     async fn trial(
@@ -263,8 +307,7 @@ impl Trials<'_> {
         endpoints: &mut Endpoints<'_>,
         stop: &watch::Receiver<bool>,
     ) -> Result<(), Troubles> {
-        endpoints.begin_trial();
-        self.steady.watch_anew();
+        self.steady.count_anew(endpoints);
         let index = course.trials.len();
         let first_fault = course.trials[index - 1].fault_numbers().end;
         if self.options.chooser().is_some() {
@@ -298,6 +341,8 @@ impl Trials<'_> {
             raised_rate,
             ..TrialRecord::default()
         });
+        self.steady.count_anew(endpoints);
+        endpoints.begin_recovery();
         course.injected.events.extend(injected.events);
         course.injected.failures.extend(injected.failures);
         if let failures @ [_, ..] = &course.injected.failures[..] {
@@ -359,7 +404,7 @@ impl Trials<'_> {
     }
 
     /// Asks the search for the next trial.
-    async fn choose(&self, course: &mut Course) -> Option<Vec<Fault>> {
+    async fn choose(&self, course: &mut Course, endpoints: &Endpoints<'_>) -> Option<Vec<Fault>> {
         let search = self.options.chooser()?.clone();
         if self.steady.rules.is_some_and(|rules| rules.has_load_ended()) {
             return None;
@@ -370,9 +415,10 @@ impl Trials<'_> {
         let checking = self.steady.rules.map(|rules| rules.times_of_checks(self.start)).unwrap_or_default();
         let status = Status {
             operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
-
             errors: self.errors(),
             elapsed_s: self.now_s(),
+            closing_s: endpoints.arrivals_for(Confidence::Likely) / self.steady.rate(),
+            control_s: control::length_for_exits(&self.steady.supervisor.excused(), self.now_s()),
             has_last_rules: self.steady.rules.is_some_and(Rules::has_last_rules),
             members: Members::of(&*self.cluster).await,
             files: crash_point::count(&*self.cluster).await,

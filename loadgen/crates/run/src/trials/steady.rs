@@ -1,8 +1,8 @@
 //! Waits for the steady state, in which every member runs, and every request, command and check works.
 
-use std::{cell::Cell, time::Duration};
+use std::{cell::Cell, ops::Range, time::Duration};
 
-use loadgen_judge::steady::{Answers, Confidence, Endpoint, Endpoints, cured_by_pause};
+use loadgen_judge::service::{Confidence, Endpoints, cured_by_pause};
 use loadgen_record::trials::{State, Unsteady};
 use loadgen_scenario::{Arrival, Load, OperationId};
 use loadgen_workload::generator::{
@@ -40,6 +40,8 @@ pub(crate) struct Steady<'a> {
     pub(crate) supervisor: &'a Supervisor,
     /// Whether flows must end within some time of the last heal.
     pub(crate) has_deadlines: bool,
+    /// When the load began.
+    pub(crate) start: Instant,
     pub(crate) period: Cell<Period>,
 }
 
@@ -60,8 +62,13 @@ impl Period {
 }
 
 impl Steady<'_> {
-    /// Forgets the answers so far.
-    pub(super) fn watch_anew(&self) {
+    /// Leaves out the requests that are in flight.
+    pub(super) fn count_anew(&self, endpoints: &mut Endpoints) {
+        self.begin_period();
+        self.look(endpoints);
+    }
+
+    fn begin_period(&self) {
         let Period { number, running_since, .. } = self.period.get();
         let is_paused = number > 0 && running_since.is_none();
         self.period.set(Period {
@@ -72,11 +79,15 @@ impl Steady<'_> {
         self.tell(Control::Watch(number + 1));
     }
 
-    /// Forgets the answers so far, unless all were successes.
-    fn watch_on(&self) {
-        if self.observed().answers.iter().any(|(_, one)| one.failed + one.overdue > 0) {
-            self.watch_anew();
-        }
+    /// Tells the endpoints what has been answered.
+    fn look(&self, endpoints: &mut Endpoints) {
+        let Observed { period, answers, .. } = self.observed();
+        endpoints.observe(period, answers, self.start.elapsed().as_secs_f64());
+    }
+
+    /// The arrivals per second.
+    pub(super) fn rate(&self) -> f64 {
+        if self.load.arrival == Arrival::Closed { f64::INFINITY } else { final_rate(self.load).max(0.01) }
     }
 
     /// For how long the load has run in the present period.
@@ -124,14 +135,13 @@ impl Steady<'_> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
             // Jobs that are stuck occupy the users that the requests need.
-            self.until_deadlines_are_decided(limit, stop).await;
+            self.until_deadlines_are_decided(endpoints, limit, stop).await;
             let mut found = self
                 .until_requests_work(endpoints, confidence.unwrap_or(Confidence::Provisional), limit)
                 .await;
             self.tell(Control::Ask(Vec::new()));
             if found.is_empty() {
-                self.until_deadlines_are_decided(limit, stop).await;
-                self.watch_on();
+                self.until_deadlines_are_decided(endpoints, limit, stop).await;
             }
             if let Some(rules) = self.rules {
                 found.extend(rules.until_commands_succeed(limit, confidence.is_none()).await);
@@ -160,18 +170,23 @@ impl Steady<'_> {
         Ok(())
     }
 
-    /// Lets the present period go on until no request is `wanted` any more, or the time is up.
-    pub(super) async fn gather(
+    /// Lets the load go on until the beginning of some time, and then until no request is `wanted` any more, or that time is up.
+    pub(super) async fn gather<'a>(
         &self,
-        until: Instant,
-        wanted: impl Fn(&[(Endpoint, Answers)]) -> Vec<OperationId>,
+        endpoints: &mut Endpoints<'a>,
+        time: Range<Instant>,
+        wanted: impl Fn(&Endpoints<'a>) -> Vec<OperationId>,
+        stop: &watch::Receiver<bool>,
     ) {
         let mut asked = Instant::now();
-        while let wanted @ [_, ..] = &wanted(&self.observed().answers)[..]
-            && Instant::now() < until
-        {
-            self.ask(wanted, &mut asked);
-            sleep(POLL_INTERVAL).await;
+        while !*stop.borrow() {
+            self.look(endpoints);
+            let (wanted, now) = (wanted(endpoints), Instant::now());
+            if now >= time.end || (now >= time.start && wanted.is_empty()) {
+                break;
+            }
+            self.ask(&wanted, &mut asked);
+            sleep(POLL_INTERVAL.min(time.end - now)).await;
         }
         self.tell(Control::Ask(Vec::new()));
     }
@@ -189,7 +204,7 @@ impl Steady<'_> {
         self.pause_load(true);
         let began = Instant::now();
         if !self.load.flows.is_empty() {
-            self.watch_anew();
+            self.begin_period();
             sleep(2 * REPORT_PERIOD).await;
         }
         let is_busy = || self.observed().earlier_flows.all + self.tally.total().in_flight > 0;
@@ -199,15 +214,22 @@ impl Steady<'_> {
     }
 
     /// Waits for the flows with a deadline that are in progress. The next fault would restart their time.
-    async fn until_deadlines_are_decided(&self, limit: Duration, stop: &watch::Receiver<bool>) {
+    async fn until_deadlines_are_decided(
+        &self,
+        endpoints: &mut Endpoints<'_>,
+        limit: Duration,
+        stop: &watch::Receiver<bool>,
+    ) {
         if !self.has_deadlines {
             return;
         }
         let missed = || self.rules.map(Rules::missed_in_overload);
         let missed_before = missed();
-        self.watch_anew();
+        self.look(endpoints);
+        self.count_anew(endpoints);
         sleep(2 * REPORT_PERIOD).await;
         while self.observed().earlier_flows.with_deadline > 0 {
+            self.look(endpoints);
             sleep(POLL_INTERVAL).await;
         }
         // New flows would keep that overload up.
@@ -226,51 +248,45 @@ impl Steady<'_> {
         limit: Duration,
     ) -> Troubles {
         let mut found = self.watch(endpoints, confidence, limit / 3, true).await;
-        let mut thirds = 1;
-        while endpoints.is_refused(&self.observed().answers, &found) {
-            if thirds == 3 {
-                return match self.with_pauses(endpoints, confidence, limit, found.clone(), 1).await {
-                    left if left.is_empty() => found.into_iter().map(cured_by_pause).collect(),
-                    left => left,
-                };
-            }
-            (found, thirds) = (self.watch(endpoints, confidence, limit / 3, true).await, thirds + 1);
-        }
-        self.with_pauses(endpoints, confidence, limit, found, 2).await
-    }
-
-    /// Pauses the load up to so many times, and returns what is left of the troubles.
-    async fn with_pauses(
-        &self,
-        endpoints: &mut Endpoints<'_>,
-        confidence: Confidence,
-        limit: Duration,
-        mut found: Troubles,
-        pauses: u32,
-    ) -> Troubles {
-        for _ in 0..pauses {
-            // A pause does not help where answers are only too few.
-            if found.iter().all(|one| one.state == State::Unknown && one.requests > 0 && one.failed == 0) {
-                break;
-            }
-            self.pause_load(true);
-            self.watch(endpoints, Confidence::Provisional, limit / 6, false).await;
-            let fine = endpoints.seem_fine(&self.observed().answers);
-            let was_fine = |one: &Unsteady| fine.contains(&(one.subject.clone(), one.node));
-            self.pause_load(false);
-            // Its time under load is up, and the pause has changed nothing.
-            if pauses == 1 && !found.iter().any(was_fine) {
-                break;
-            }
-            found = self.watch(endpoints, confidence, limit / 6, true).await;
-            for one in found.iter_mut().filter(|one| one.state != State::Unknown && was_fine(one)) {
-                one.state = State::Overloaded;
+        for _ in 1..3 {
+            if endpoints.is_refused(&found) {
+                found = self.watch(endpoints, confidence, limit / 3, true).await;
             }
         }
-        found
+        if !endpoints.is_refused(&found) {
+            for _ in 0..2 {
+                // A pause does not help where answers are only too few.
+                if !found.iter().all(|one| one.state == State::Unknown && one.requests > 0 && one.failed == 0)
+                {
+                    let fine = self.pause(endpoints, limit / 6).await;
+                    found = self.watch(endpoints, confidence, limit / 6, true).await;
+                    let is_overloaded = |one: &&mut Unsteady| {
+                        one.state != State::Unknown && fine.contains(&(one.subject.clone(), one.node))
+                    };
+                    found.iter_mut().filter(is_overloaded).for_each(|one| one.state = State::Overloaded);
+                }
+            }
+            return found;
+        }
+        let fine = self.pause(endpoints, limit / 6).await;
+        let is_cured = found.iter().all(|one| fine.contains(&(one.subject.clone(), one.node)))
+            && self.watch(endpoints, confidence, limit / 6, false).await.is_empty();
+        if is_cured { found.into_iter().map(cured_by_pause).collect() } else { found }
     }
 
-    /// Watches one period. If it `may_extend` that, it does so for as long as more answers would decide a request.
+    /// Sends only the requests that do not work, for some time. Returns those that seem to work then, with their nodes.
+    async fn pause(&self, endpoints: &mut Endpoints<'_>, limit: Duration) -> Vec<(String, Option<u64>)> {
+        self.pause_load(true);
+        self.count_anew(endpoints);
+        self.watch(endpoints, Confidence::Provisional, limit, false).await;
+        let fine = endpoints.seem_fine();
+        self.pause_load(false);
+        self.count_anew(endpoints);
+        endpoints.begin_period();
+        fine
+    }
+
+    /// Waits until every request works. If it `may_extend` its time, it does so for as long as more answers would decide a request.
     async fn watch(
         &self,
         endpoints: &mut Endpoints<'_>,
@@ -278,37 +294,30 @@ impl Steady<'_> {
         limit: Duration,
         may_extend: bool,
     ) -> Troubles {
-        self.watch_anew();
-        let rate = if self.load.arrival == Arrival::Closed {
-            f64::INFINITY
-        } else {
-            final_rate(self.load).max(0.01)
-        };
+        self.look(endpoints);
+        endpoints.begin_wait();
         // It may take this long to send each request a few times.
         let round = self.think()
             + 2 * self.load.timeout
-            + Duration::from_secs_f64(4.0 * endpoints.requests_for_outage() as f64 / rate);
+            + Duration::from_secs_f64(4.0 * endpoints.requests_for_outage() as f64 / self.rate());
         let (mut deadline, mut asked) = (Deadline::after(limit.max(round)), Instant::now());
         let confirmation = if endpoints.is_demanding() { CONFIRMATION } else { Duration::ZERO };
-        let (began, mut first_worked, mut earlier) = (Instant::now(), None, Vec::new());
+        let (began, mut first_worked, mut progress) = (Instant::now(), None, 0);
         loop {
-            let period = self.observed().answers;
-            let wanted = endpoints.wanted(&period, confidence);
+            self.look(endpoints);
+            let wanted = endpoints.wanted(confidence);
             if wanted.is_empty() && first_worked.get_or_insert_with(Instant::now).elapsed() >= confirmation {
-                return endpoints.conclude(&period, confidence);
+                return Vec::new();
             }
             if deadline.has_passed() {
-                if !(may_extend
-                    && began.elapsed() < LONGEST_WATCH
-                    && endpoints.needs_more(&period, &earlier, confidence))
-                {
-                    return endpoints.conclude(&period, confidence);
+                let earlier = std::mem::replace(&mut progress, endpoints.progress(confidence));
+                if !may_extend || began.elapsed() >= LONGEST_WATCH || [0, earlier].contains(&progress) {
+                    return endpoints.conclude(confidence);
                 }
-                (deadline, earlier) = (Deadline::after(limit.max(round)), period.clone());
+                deadline = Deadline::after(limit.max(round));
             }
             // While it waits for a relapse, it gathers the answers that a later restart has to wait for.
-            let wanted =
-                if wanted.is_empty() { endpoints.wanted(&period, Confidence::Likely) } else { wanted };
+            let wanted = if wanted.is_empty() { endpoints.wanted(Confidence::Likely) } else { wanted };
             self.ask(&wanted, &mut asked);
             sleep(POLL_INTERVAL).await;
         }

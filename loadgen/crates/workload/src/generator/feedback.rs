@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use loadgen_client::Twice;
-use loadgen_judge::steady::{Answers, Endpoint};
+use loadgen_judge::service::{Answers, Endpoint};
 use loadgen_record::Outcome;
 use loadgen_scenario::OperationId;
 use parking_lot::Mutex;
@@ -67,8 +67,9 @@ struct State {
     /// `None` unless the run watches.
     period: Option<u64>,
     answers: BTreeMap<Endpoint, Answers>,
-    /// The requests of this period that are in flight, by their numbers, and how many have got one.
-    in_flight: BTreeMap<u64, (Endpoint, Instant)>,
+    /// The requests of this period that are in flight, by their numbers, and how many have got one. A flow has no time of
+    /// sending: its users think, so it is never overdue.
+    in_flight: BTreeMap<u64, (Endpoint, Option<Instant>)>,
     numbered: u64,
     slowest_s: f64,
     is_paused: bool,
@@ -103,6 +104,7 @@ pub enum Admission {
 pub struct Sent {
     number: u64,
     period: u64,
+    is_flow: bool,
 }
 
 impl Feedback {
@@ -197,18 +199,29 @@ impl Feedback {
 
     /// Counts a request as in flight, if the run watches.
     pub fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
+        self.count(endpoint, Some(Instant::now()))
+    }
+
+    /// The same for a flow.
+    pub fn begin_flow(&self, flow: OperationId) -> Option<Sent> {
+        self.count((flow, None), None)
+    }
+
+    fn count(&self, endpoint: Endpoint, sent: Option<Instant>) -> Option<Sent> {
         let mut state = self.0.lock();
         let (period, number) = (state.period?, state.numbered);
         state.numbered += 1;
-        state.in_flight.insert(number, (endpoint, Instant::now()));
-        Some(Sent { number, period })
+        state.in_flight.insert(number, (endpoint, sent));
+        Some(Sent { number, period, is_flow: sent.is_none() })
     }
 
     /// Counts its answer.
     pub fn end(&self, sent: Option<Sent>, outcome: &Outcome, latency: std::time::Duration) {
-        let Some(Sent { number, period }) = sent else { return };
+        let Some(Sent { number, period, is_flow }) = sent else { return };
         let mut state = self.0.lock();
-        state.slowest_s = state.slowest_s.max(latency.as_secs_f64());
+        if !is_flow {
+            state.slowest_s = state.slowest_s.max(latency.as_secs_f64());
+        }
         if state.period != Some(period) {
             return;
         }
@@ -227,7 +240,7 @@ impl Feedback {
         for (endpoint, sent) in state.in_flight.values() {
             let answers = all.entry(*endpoint).or_default();
             answers.pending += 1;
-            answers.overdue += u64::from(answers.is_overdue(now - *sent));
+            answers.overdue += u64::from(sent.is_some_and(|sent| answers.is_overdue(now - sent)));
         }
         Some(Observed {
             period,
@@ -257,7 +270,7 @@ mod tests {
         feedback.end(earlier, &Outcome::Ok(Reply::Done), Duration::ZERO);
         feedback.end(feedback.begin(endpoint), &Outcome::Failed("503".into()), Duration::ZERO);
         let expected = Answers { failed: 1, error: "503".into(), ..Answers::default() };
-        assert_eq!(Answers::at(&feedback.observed().unwrap().answers, endpoint), expected);
+        assert_eq!(feedback.observed().unwrap().answers, [(endpoint, expected)]);
     }
 
     #[test]

@@ -138,6 +138,7 @@ impl Flows {
         self.recorders
             .iter()
             .for_each(|one| one.invoke(prepared.record(since_start(due), since_start(sent))));
+        let watched = clients.feedback.begin_flow(planned.kind);
         let (mut latency, mut last_at) = (Duration::ZERO, None);
         let mut outcome = Outcome::Ok(Reply::Done);
         let exit = self.exit(planned, flow);
@@ -172,6 +173,7 @@ impl Flows {
             }
             requests.complete(number, *kind, since_start(due), since_start(done.at), done.outcome);
         }
+        clients.feedback.end(watched, &outcome, latency);
         let (due_ns, ended) = (planned.due_ns as i64, outcome.kind());
         let ends_ns = [due_ns + latency.as_nanos() as i64, last_at.map_or(due_ns, since_start)];
         for (recorder, end_ns) in self.recorders.iter().zip(ends_ns) {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use loadgen_calls::Protocol;
+use loadgen_judge::service::may_cure;
 use loadgen_scenario::{
     After, Fault, Inventory, Member, MemberInfo, Scenario, Target, Trigger, fault::FaultKind,
 };
@@ -80,6 +81,11 @@ impl Knowledge {
         Duration::from_secs_f64(sorted.get(sorted.len() / 3).unwrap_or(&0.6).clamp(0.4, 15.0))
     }
 
+    /// With less time left, no further run is worth its start.
+    pub(crate) fn last_start(&self) -> Duration {
+        8 * self.election()
+    }
+
     /// The members that can take a fault. Those on which others tend to depend come first.
     pub(crate) fn targets(&self, kind: &FaultKind) -> Vec<&MemberInfo> {
         let mut targets = self.inventory.targets(kind);
@@ -104,6 +110,8 @@ pub(crate) struct Context<'a> {
     /// Whether its calls are observed.
     pub(crate) has_calls: bool,
     pub(crate) avoided: &'a [Avoided],
+    /// Whether a member is being watched after a crash, so that no trial may cure it.
+    pub(crate) is_watching: bool,
     /// The time that the hunt has left.
     pub(crate) left: Duration,
     pub(crate) rng: &'a mut ChaCha8Rng,
@@ -124,7 +132,12 @@ impl Context<'_> {
             (!settings.one_node || has_one_target(trial))
                 && !self.avoided.iter().any(|known| known.covers(trial))
         };
+        // A run that has started gets a trial.
+        let is_in_time =
+            self.earlier.is_empty() || trial::length(faults) <= self.left + settings.time_limit / 20;
         !faults.is_empty()
+            && is_in_time
+            && !(self.is_watching && faults.iter().any(may_cure))
             && Fault::trials(faults).all(is_wanted)
             && faults.iter().all(|fault| inventory.refusal(fault).is_none())
             && trial::is_survivable(&[self.earlier, faults].concat(), inventory)
@@ -132,7 +145,7 @@ impl Context<'_> {
 
     /// The same moment for a fresh copy of the system.
     pub(crate) fn fresh(&mut self) -> Context<'_> {
-        Context { earlier: &[], rng: self.rng, ..*self }
+        Context { earlier: &[], is_watching: false, rng: self.rng, ..*self }
     }
 
     /// Goes through `choices` from `turn` on, and returns the first trials that are allowed. Shards take turns.

@@ -48,7 +48,7 @@ impl Strategy for Leaks {
         Some(Proposal::Run(plan.into()))
     }
 
-    fn is_urgent(&self, known: &Knowledge, _: Duration) -> bool {
+    fn is_urgent(&self, known: &Knowledge) -> bool {
         known.leak.suspicion.is_some() && known.is_store()
     }
 }

@@ -16,8 +16,6 @@ mod retries;
 
 mod startup;
 
-use std::time::Duration;
-
 use loadgen_run::search::Status;
 use loadgen_scenario::Fault;
 
@@ -32,8 +30,8 @@ pub(crate) trait Strategy {
     /// Takes note of what a trial or a run has shown.
     fn hear(&mut self, _: &News, _: &Knowledge) {}
 
-    /// Whether it comes next, whatever its share is, when the hunt has this much time left.
-    fn is_urgent(&self, _: &Knowledge, _: Duration) -> bool {
+    /// Whether it comes next, whatever its share is.
+    fn is_urgent(&self, _: &Knowledge) -> bool {
         false
     }
 }

@@ -13,7 +13,6 @@ use std::{
     collections::{BTreeMap, HashMap},
     hash::{DefaultHasher, Hash, Hasher as _},
     rc::Rc,
-    time::Duration,
 };
 
 use loadgen_calls::Phase;
@@ -41,10 +40,6 @@ const RICH: f64 = 1.2;
 const SHORTLIST: usize = 400;
 /// The weight of each type of fault and of each member.
 const BREADTH: f64 = 3.0;
-/// What a pass requires weighs this many times more once time is short.
-const URGENCY: f64 = 100.0;
-/// About how long a trial takes that a pass still requires.
-const TRIAL: Duration = Duration::from_secs(7);
 
 /// Something that a hunt is to cover.
 #[derive(Hash)]
@@ -156,26 +151,12 @@ impl MostCoverage {
         timed::pairs(known).any(|(_, member)| self.covered.times(Goal::Member(member).id()) == 0)
     }
 
-    /// Whether the rest of the time is needed for what a pass requires: each member, and half of all types.
-    fn is_time_short(&self, known: &Knowledge, left: Duration) -> bool {
-        let is_tried = |kind: &&FaultKind| self.covered.times(Goal::Type(kind.name()).id()) > 0;
-        let tried = 2 * known.kinds.iter().filter(is_tried).count()
-            + known.message_kinds.iter().filter(is_tried).count();
-        // One more, in case a fault has no effect.
-        let types = (known.kinds.len() + 2).min(2 * known.kinds.len()).saturating_sub(tried).div_ceil(2);
-        let members = known.inventory.members().iter().filter(|info| known.inventory.is_target(info));
-        let members = members.filter(|info| self.covered.times(Goal::Member(&info.member).id()) == 0);
-        let missing = types.max(if self.lacks_member(known) { members.count() } else { 0 });
-        missing > 0 && left < TRIAL * (missing as u32 + 1)
-    }
-
     fn candidates<'a>(&self, context: &Context<'a>) -> Vec<Candidate<'a>> {
         let known = context.known;
         let mut all = timed::candidates(known, &self.covered);
         if context.has_calls && !known.settings.is_random {
             all.extend(at_calls::candidates(known, &self.covered));
         }
-        let is_time_short = self.is_time_short(known, context.left);
         // The episodes of a data store favour the common types anyway.
         let of_type = if known.is_store() { 4.0 * BREADTH } else { BREADTH };
         for candidate in &mut all {
@@ -185,11 +166,9 @@ impl MostCoverage {
                 continue;
             }
             let member = hits_member.then(|| (Goal::Member(&candidate.member).id(), BREADTH));
-            let breadth =
-                Vec::from_iter(member.into_iter().chain([(Goal::Type(candidate.kind.name()).id(), of_type)]));
-            let is_needed = hits_member && breadth.iter().any(|(goal, _)| self.covered.times(*goal) == 0);
-            candidate.factor *= if is_time_short && is_needed { URGENCY } else { 1.0 };
-            candidate.goals.extend(breadth);
+            candidate
+                .goals
+                .extend(member.into_iter().chain([(Goal::Type(candidate.kind.name()).id(), of_type)]));
         }
         all
     }
@@ -325,7 +304,7 @@ impl Strategy for MostCoverage {
         }
     }
 
-    fn is_urgent(&self, known: &Knowledge, left: Duration) -> bool {
-        self.lacks_member(known) || self.is_time_short(known, left) || !(self.has_slowed || known.is_store())
+    fn is_urgent(&self, known: &Knowledge) -> bool {
+        self.lacks_member(known) || !(self.has_slowed || known.is_store())
     }
 }

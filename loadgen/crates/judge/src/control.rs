@@ -1,0 +1,162 @@
+//! Before a fault is blamed for a lasting failure, or excuses an exit, a fresh copy gets the same load for as long, without faults.
+//!
+//! The control is made only if the verdict depends on it. It is stored in the run directory, and judged with the run.
+
+use loadgen_record::{
+    excused::Excused,
+    properties::{Modality, Source},
+    read::RunDirectory,
+    trials::State,
+};
+use loadgen_scenario::{Implied, Scenario};
+
+use crate::{
+    Doubt, Finding, Kind, Observations, Rule, Variant,
+    excuses::{CONTROL, DECIDING_S, LOST_CONNECTION},
+    service::{
+        Answers, Confidence, Service,
+        recorded::{answers_to, reference_in},
+    },
+};
+
+/// This many times the mean time between exits show one with a probability of 95 %, if they come at random.
+const EXITS: f64 = 3.0;
+
+/// A control that was asked for: its recording and its findings, or why it could not be made.
+pub type Control<'a> = Result<(&'a RunDirectory, Vec<Finding>), &'a str>;
+
+/// Whether the age of the system or the load alone could cause a finding.
+pub fn applies_to(finding: &Finding, scenario: &Scenario) -> bool {
+    let follows_fault = finding.trial.map_or(!scenario.faults.is_empty(), |trial| trial > 0);
+    match (&finding.rule, &finding.variant) {
+        (Rule::Steady, Some(Variant::Slow(_))) => true,
+        (Rule::Steady, _) => follows_fault && finding.unsteady.as_ref().is_some_and(|one| one.failed > 0),
+        (Rule::Limit { implied: Some(Implied::Recovered), .. }, _) => follows_fault && finding.is_failure(),
+        (Rule::Property(Source::Response, _), Some(Variant::Property(name))) => {
+            follows_fault && finding.is_failure() && has_only_deadlines(scenario, name)
+        }
+        (Rule::Property(_, Modality::Eventually), _) => follows_fault && finding.is_failure(),
+        _ => false,
+    }
+}
+
+/// Whether the only wrong answer to a request is that to a poll at its deadline.
+fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
+    let request = scenario.cluster.http_requests().and_then(|requests| requests.get(name));
+    request.is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))
+}
+
+/// How long the control of a finding has to be, s. While a check waits, the load pauses, and the system's age no longer matters.
+pub fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
+    let trial = finding.trial.and_then(|index| run.trials.get(index));
+    let loaded = trial.and_then(|trial| run.rows().due_between(trial.healed_s, trial.ended_s).last());
+    let loaded_s = loaded.filter(|_| finding.rule != Rule::Steady).map(|last| last.due_s());
+    loaded_s.or(trial.map(|trial| trial.ended_s)).unwrap_or(run.end_s()).ceil()
+}
+
+/// The exits that may merely have coincided with a fault.
+fn exits(excused: &[Excused]) -> impl Iterator<Item = &Excused> {
+    excused.iter().filter(|one| one.excuse == LOST_CONNECTION && one.source.is_none())
+}
+
+/// How long the control of the excused exits of a load of this length has to be, s; `None` without any.
+pub fn length_for_exits(excused: &[Excused], load_s: f64) -> Option<f64> {
+    let fewest = exits(excused).map(|one| one.count).min()?;
+    Some(load_s * (EXITS / fewest as f64).min(1.0))
+}
+
+/// The part of a failed wait whose answers have decided it.
+fn decisive(finding: &Finding) -> Option<(f64, f64)> {
+    let (from_s, to_s) = finding.span_s?;
+    Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
+}
+
+/// The answers of a control to the requests that were not steady in its run. Later runs of a hunt take them as their reference.
+pub fn usual_answers(run: &RunDirectory) -> Vec<(String, Answers)> {
+    let (Some(Ok(control)), Some(last)) = (&run.control, run.trials.last()) else { return Vec::new() };
+    let span_s = (last.healed_s.midpoint(last.ended_s), last.ended_s);
+    let names = run
+        .unsteady
+        .iter()
+        .map(|one| &one.subject)
+        .filter(|name| reference_in(control, name, span_s).is_ok());
+    names.filter_map(|name| Some((name.clone(), answers_to(control, name, span_s)?.1))).collect()
+}
+
+/// Whether a request that was not steady is as good as in the control; an error says why that is unknown.
+fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Result<bool, String> {
+    let (Some(one), Some(span_s)) = (&finding.unsteady, decisive(finding)) else { return Ok(false) };
+    let reference = reference_in(control, &one.subject, span_s)?;
+    let mut now = Answers::counted(one.requests - one.failed, one.failed);
+    if one.state == State::Slow {
+        let own = run.operations.due_between(span_s.0, span_s.1).iter();
+        let own = own.filter(|request| run.scenario.operation_name(request.kind) == one.subject);
+        now = Answers::default();
+        own.filter_map(|request| request.latency_ns())
+            .for_each(|ns| now.add(Ok(()), std::time::Duration::from_nanos(ns)));
+    }
+    match reference.compare(&now, Confidence::Likely) {
+        Service::AsGood => Ok(true),
+        Service::Failing | Service::Slow => Ok(false),
+        Service::TooFew | Service::Suspect => {
+            Err("that is within noise of a control without faults".to_owned())
+        }
+    }
+}
+
+/// Why the control of a rule that did not hold in time does not blame the fault, if it does not.
+fn spares_fault(finding: &Finding, control: &RunDirectory, found: &[Finding]) -> Option<String> {
+    if found.iter().any(|other| other.signature() == finding.signature()) {
+        let like = match finding.harm {
+            Some(_) => "so it is a race that needs no fault, or the rule is wrong",
+            None => "as when it uses up a quota",
+        };
+        return Some(format!("the load alone causes that, {like}"));
+    }
+    (!control.manifest.complete).then(|| "a control without faults did not work to its end either".to_owned())
+}
+
+/// Drops the findings that are usual without faults, puts those in doubt that may be, and adds what is wrong in the control.
+pub(crate) fn apply(run: &Observations, findings: &mut Vec<Finding>) {
+    let Some(control) = &run.control else { return };
+    let doubt = |text| Some(Doubt { reason: CONTROL, fault: None, text });
+    findings.retain_mut(|finding| {
+        // The limit has already taken the control as its reference.
+        if !applies_to(finding, run.scenario) || matches!(finding.rule, Rule::Limit { .. }) {
+            return true;
+        }
+        let why = match control {
+            Err(why) => Some((*why).to_owned()),
+            Ok((control, _)) if finding.rule == Rule::Steady => match is_usual(finding, run, control) {
+                Ok(true) => return false,
+                other => other.err(),
+            },
+            Ok((control, found)) => spares_fault(finding, control, found),
+        };
+        finding.doubt = finding.doubt.take().or(why.and_then(doubt));
+        true
+    });
+    let own = Vec::from_iter(findings.iter().map(Finding::signature));
+    let found = control.iter().flat_map(|(_, found)| found);
+    let wrong = found.filter(|one| one.is_failure() && !one.is_lateness() && !own.contains(&one.signature()));
+    findings.extend(wrong.map(|one| Finding {
+        text: format!("in a control without faults, {}", one.text),
+        title: one.title.as_ref().map(|title| format!("without faults, {title}")),
+        trial: (!run.trials.is_empty()).then_some(0),
+        span_s: None,
+        ..one.clone()
+    }));
+    let unchecked = match control {
+        Ok((control, _)) if control.manifest.complete => return,
+        Ok(_) => "a control without faults did not work to its end",
+        Err(why) => why,
+    };
+    findings.extend(exits(run.excused).next().map(|exit| Finding {
+        doubt: doubt(unchecked.to_owned()),
+        ..Finding::new(
+            Kind::Crash,
+            Rule::NoCrash,
+            format!("{} exited at {:.1} s, perhaps because of a fault", exit.subject, exit.at_s),
+        )
+    }));
+}

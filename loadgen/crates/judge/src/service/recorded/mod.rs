@@ -1,0 +1,79 @@
+//! Applies the test of service to the periods of a schedule. Each implied limit on answers selects periods and a reference.
+
+mod floors;
+mod periods;
+mod recovered;
+
+use std::{collections::BTreeMap, time::Duration};
+
+use loadgen_record::{Operation, limit::Stalls, read::RunDirectory, traffic::is_cut_off};
+use loadgen_scenario::{OperationId, OutcomeKind};
+
+pub use self::{
+    floors::{every_stage, expects_few_errors, few_errors, half_answered},
+    recovered::recovered,
+};
+use super::{Answers, Confidence, Reference, Service};
+use crate::excuses::DECIDING_S;
+
+/// The answers to each request and flow, and to all requests together (`None`).
+type Tally = BTreeMap<Option<OperationId>, Answers>;
+
+/// The requests and flows that were due in some time. A flow that found no user counts as its first step.
+fn due(run: &RunDirectory, (from_s, to_s): (f64, f64)) -> impl Iterator<Item = Operation> {
+    let flows = run.flows.rows().due_between(from_s, to_s).iter();
+    let flows = flows.filter(|flow| flow.outcome != OutcomeKind::Shed && !is_cut_off(flow));
+    run.rows().due_between(from_s, to_s).iter().chain(flows)
+}
+
+/// Counts operations, without the failures and latencies that `stalls` have disturbed.
+fn tally(run: &RunDirectory, operations: impl Iterator<Item = Operation>, stalls: &Stalls) -> Tally {
+    let (mut each, last_s) = (BTreeMap::<OperationId, Answers>::new(), run.end_s() - DECIDING_S);
+    for one in operations {
+        let answers = each.entry(one.kind).or_default();
+        match one.latency_ns() {
+            Some(_) if stalls.disturbs(&one) || stalls.is_contended(one.due_s()) => answers.ok += 1,
+            Some(latency_ns) => answers.add(Ok(()), Duration::from_nanos(latency_ns)),
+            // It may have been answered after the recording had ended.
+            None if is_cut_off(&one) && one.due_s() > last_s => {}
+            None => answers.failed += u64::from(!stalls.disturbs(&one)),
+        }
+    }
+    let mut all = Answers::default();
+    each.iter()
+        .filter(|(kind, _)| !run.scenario.load.flows.contains_key(kind))
+        .for_each(|(_, one)| all.extend(one));
+    each.into_iter().map(|(kind, answers)| (Some(kind), answers)).chain([(None, all)]).collect()
+}
+
+/// The latest error of a request.
+fn last_error(run: &RunDirectory, kind: Option<OperationId>) -> String {
+    let errors = run.history.errors.iter().filter(|error| kind.is_none_or(|kind| error.operation == kind));
+    errors.max_by(|a, b| a.last_s.total_cmp(&b.last_s)).map(|error| error.example.clone()).unwrap_or_default()
+}
+
+/// The answers to the request or flow with this name that were due in some time.
+pub fn answers_to(run: &RunDirectory, name: &str, span_s: (f64, f64)) -> Option<(OperationId, Answers)> {
+    let own = due(run, span_s).filter(|one| run.scenario.operation_name(one.kind) == name);
+    tally(run, own, &Stalls::default()).into_iter().find_map(|(kind, answers)| Some((kind?, answers)))
+}
+
+/// The reference that a control gives for a request in some time; or else why it gives none, in words.
+pub(crate) fn reference_in(
+    control: &RunDirectory,
+    name: &str,
+    (from_s, to_s): (f64, f64),
+) -> Result<Reference, String> {
+    let unfinished = || "a control without faults did not work to its end either".to_owned();
+    let (kind, usual) = answers_to(control, name, (from_s, to_s)).ok_or_else(unfinished)?;
+    // A quota may have run out during that time.
+    let last = answers_to(control, name, (from_s.midpoint(to_s).min(to_s - DECIDING_S), to_s));
+    let is_dead = |answers: &Answers| {
+        Reference::error_rate(1.0).compare(answers, Confidence::Likely) == Service::Failing
+    };
+    if usual.ok == 0 || last.is_some_and(|(_, last)| is_dead(&last)) {
+        let error = last_error(control, Some(kind));
+        return Err(format!("the load alone causes that, as when it uses up a quota: {error}"));
+    }
+    control.manifest.complete.then(|| Reference::of(usual, kind, &control.scenario)).ok_or_else(unfinished)
+}
