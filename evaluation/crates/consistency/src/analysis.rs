@@ -26,7 +26,7 @@ pub enum Validity {
 pub struct Analysis {
     /// The verdict.
     pub validity: Validity,
-    /// The number of operations that were examined. It is 0 if nothing was read, even if the history is valid.
+    /// The number of operations that were examined.
     pub checked: u64,
     /// The result in one line.
     pub summary: String,

@@ -106,7 +106,7 @@ impl Findings {
             Model::Counter => "every read is within its bounds",
             Model::Bank => "every read has the right total",
             Model::ListAppend | Model::RwRegister => isolation.name(),
-            Model::Queue => "no message is known to be lost",
+            Model::Queue => "no message is lost",
             Model::UniqueIds => "every ID is unique",
             Model::Mutex => "the lock has one holder at a time",
         };
@@ -121,7 +121,7 @@ impl Findings {
         } else if let Some(why) = undecided {
             (Validity::Unknown, why)
         } else if checked == 0 {
-            (Validity::Valid, "nothing was read, so nothing can be wrong".to_owned())
+            (Validity::Unknown, "nothing was read".to_owned())
         } else {
             (Validity::Valid, promise.to_owned())
         };

@@ -48,7 +48,7 @@ use self::{
 
 /// Judges a history. Operations with different keys are on independent objects.
 ///
-/// Without a successful operation, the result is [`Validity::Unknown`]. It is an error if an operation does not belong to
+/// If nothing succeeded or was read, the result is [`Validity::Unknown`]. It is an error if an operation does not belong to
 /// the model, or has a value of the wrong shape.
 pub fn check(history: &History, model: Model, options: &Options) -> Result<Analysis, CheckError> {
     let objects = Object::all(history, model)?;

@@ -1,5 +1,5 @@
 //! What goes into a queue comes out, in any order, and nothing else does. Unlike in Jepsen's `total-queue`, a dequeue of
-//! unknown outcome may have taken a message.
+//! unknown outcome may have taken a message, which leaves the history undecided.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -98,7 +98,11 @@ fn judge_missing(object: &Object, mut missing: Vec<&Op>, options: &Options, find
         );
     }
     if count <= excused {
-        findings.note(format!("missing messages, which dequeues of unknown outcome may have taken: {count}"));
+        // Times do not narrow this down, because such a dequeue may take effect however late.
+        findings.undecided = Some(format!(
+            "missing messages, which were either lost or taken by dequeues of unknown outcome: {count}; to tell \
+             which, dequeue only after the faults"
+        ));
     } else if missing.len() <= excused {
         findings.undecided = Some(undrained);
     }

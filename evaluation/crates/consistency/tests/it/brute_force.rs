@@ -85,6 +85,12 @@ fn can_run<S>(
         })
 }
 
+/// The result for a correct history. Transactions that only write show nothing.
+fn without_anomaly(ops: &[Op]) -> Validity {
+    let reads = |op: &Op| op.f != "txn" || op.value.as_array().unwrap().iter().any(|step| step[0] == "r");
+    if ops.iter().any(|op| op.outcome == Type::Ok && reads(op)) { Validity::Valid } else { Validity::Unknown }
+}
+
 /// No valid history is accused, and at most `missed_percent` of the others pass.
 fn compare(
     model: Model,
@@ -97,7 +103,7 @@ fn compare(
     for seed in 0..HISTORIES {
         let (ops, is_valid) = case(&mut Random(seed));
         let validity = judge(&ops, model, options);
-        assert!(!is_valid || validity == Validity::Valid, "{model} {options:?} accuses {ops:?}");
+        assert!(!is_valid || validity == without_anomaly(&ops), "{model} {options:?} accuses {ops:?}");
         invalid += u64::from(!is_valid);
         missed.extend((!is_valid && validity != Validity::Invalid).then_some(ops));
     }
@@ -146,7 +152,9 @@ fn unique_ids() {
 fn queue() {
     for duplicates in [false, true] {
         let options = options_with(|it| it.no_duplicates = !duplicates);
-        compare(Model::Queue, &options, 0, |random| {
+        let mut seen = Vec::new();
+        for seed in 0..HISTORIES {
+            let random = &mut Random(seed);
             let mut ops = draw(random, 6, |random, number| match number % 2 + random.below(8) / 7 {
                 0 => ("enqueue", json!(number / 2)),
                 _ => ("dequeue", json!((number / 2).saturating_sub(random.below(4) / 3))),
@@ -160,18 +168,30 @@ fn queue() {
                 end: 999,
             });
             // The state has a bit for each message in the queue.
-            let is_valid =
+            let can_run = |unknown_takes: bool| {
                 can_run(&ops, &0_u8, &Op::precedes, &|&held, op| match (op.f, op.value.as_u64()) {
                     (_, None) => Vec::from_iter((held == 0).then_some(0)),
                     ("enqueue", Some(message)) => vec![held | 1 << message],
-                    _ if op.outcome == Type::Info => (0..3).map(|message| held & !(1 << message)).collect(),
+                    _ if op.outcome == Type::Info => {
+                        (0..3).map(|message| held & !(u8::from(unknown_takes) << message)).collect()
+                    }
                     (_, Some(message)) if held & 1 << message == 0 => vec![],
                     (_, Some(message)) => {
                         duplicates.then_some(held).into_iter().chain([held & !(1 << message)]).collect()
                     }
-                });
-            (ops, is_valid)
-        });
+                })
+            };
+            let expected = match [false, true].map(can_run) {
+                [true, _] => Validity::Valid,
+                [_, true] => Validity::Unknown,
+                _ => Validity::Invalid,
+            };
+            assert_eq!(judge(&ops, Model::Queue, &options), expected, "{options:?}: {ops:?}");
+            seen.push(expected);
+        }
+        for validity in [Validity::Valid, Validity::Unknown, Validity::Invalid] {
+            assert!(seen.iter().filter(|one| **one == validity).count() >= 100, "few are {validity:?}");
+        }
     }
 }
 
@@ -261,7 +281,7 @@ fn isolation_levels() {
                 if is_valid && let Ok(level) = format!("{order}read-committed").parse() {
                     assert_eq!(
                         judge(&ops, model, &options_with(|it| it.isolation = level)),
-                        Validity::Valid,
+                        without_anomaly(&ops),
                         "{ops:?}"
                     );
                 }

@@ -224,7 +224,7 @@ fn a_history_that_shows_nothing_says_so() {
         (Model::ListAppend, "txn [[:append 1 1]]"),
     ] {
         let analysis = judged(model, &[write]);
-        assert_eq!((analysis.validity, analysis.checked), (Validity::Valid, 0));
+        assert_eq!((analysis.validity, analysis.checked), (Validity::Unknown, 0));
     }
 }
 

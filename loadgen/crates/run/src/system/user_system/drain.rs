@@ -21,38 +21,27 @@ const CONSUMERS: usize = 4;
 /// How many messages a consumer takes in a round.
 const BATCH: usize = 100;
 
-/// What the load has left in the queue.
-struct Backlog {
-    /// The acknowledged messages that were not delivered, as JSON.
-    messages: HashSet<String>,
-    /// The dequeues of unknown outcome, each of which may have taken one.
-    unknown: usize,
-}
-
-impl Backlog {
-    fn of(records: impl Iterator<Item = HistoryRecord>) -> Self {
-        let mut in_flight = HashMap::new();
-        let mut acknowledged = HashSet::new();
-        let mut delivered = HashSet::new();
-        let mut unknown = HashSet::new();
-        for record in records {
-            match record {
-                HistoryRecord::Invoke { op, call: Call::Standard { kind, .. }, .. } => {
-                    _ = in_flight.insert(op, kind);
-                }
-                HistoryRecord::Complete { op, outcome, .. } => match (in_flight.remove(&op), outcome) {
-                    (Some(OperationKind::Add), Outcome::Ok(Reply::Value(message))) => {
-                        _ = acknowledged.insert(message);
-                    }
-                    (_, Outcome::Ok(Reply::Value(message))) => _ = delivered.insert(message),
-                    (Some(OperationKind::Get), Outcome::Unknown(_)) => _ = unknown.insert(op),
-                    _ => {}
-                },
-                _ => {}
+/// The acknowledged messages that were not delivered, as JSON.
+fn backlog(records: impl Iterator<Item = HistoryRecord>) -> HashSet<String> {
+    let mut in_flight = HashMap::new();
+    let mut acknowledged = HashSet::new();
+    let mut delivered = HashSet::new();
+    for record in records {
+        match record {
+            HistoryRecord::Invoke { op, call: Call::Standard { kind, .. }, .. } => {
+                _ = in_flight.insert(op, kind);
             }
+            HistoryRecord::Complete { op, outcome, .. } => match (in_flight.remove(&op), outcome) {
+                (Some(OperationKind::Add), Outcome::Ok(Reply::Value(message))) => {
+                    _ = acknowledged.insert(message);
+                }
+                (_, Outcome::Ok(Reply::Value(message))) => _ = delivered.insert(message),
+                _ => {}
+            },
+            _ => {}
         }
-        Self { messages: &acknowledged - &delivered, unknown: unknown.len() }
     }
+    &acknowledged - &delivered
 }
 
 impl StartedUserSystem {
@@ -60,8 +49,7 @@ impl StartedUserSystem {
     /// are awaited for the convergence timeout.
     pub(super) async fn drain(&self, client: &SystemClient) -> Vec<Read> {
         let Timeouts { final_read, convergence, .. } = self.system.client.timeouts;
-        let Backlog { messages, unknown } = Backlog::of(crate::rules::records(&self.folder));
-        let missing = RefCell::new(messages);
+        let missing = RefCell::new(backlog(crate::rules::records(&self.folder)));
         let consume = async |node: usize| {
             let mut reads = Vec::new();
             loop {
@@ -92,7 +80,7 @@ impl StartedUserSystem {
             }
             let is_quiet = is_empty && progress.elapsed() >= QUIET;
             // Without all nodes, no message can be called lost.
-            let is_done = is_quiet && (left <= unknown || !round.iter().all(Read::is_ok));
+            let is_done = is_quiet && (left == 0 || !round.iter().all(Read::is_ok));
             if is_done || progress.elapsed() >= convergence || client.defect().borrow().is_some() {
                 all.extend(round);
                 return all;
@@ -106,7 +94,7 @@ impl StartedUserSystem {
             if !round.iter().any(has_message) {
                 sleep(PAUSE).await;
             }
-            // Each dequeue of unknown outcome can hide a loss, so a node that is not back gets few.
+            // Each dequeue of unknown outcome can leave a loss undecided, so a node that is not back gets few.
             consumers = if round.iter().all(Read::is_ok) { CONSUMERS } else { 1 };
             round.retain(|read| has_message(read) || read.answered.answer == Answer::Info);
             all.extend(round);
