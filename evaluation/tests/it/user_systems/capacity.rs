@@ -67,7 +67,7 @@ fn a_limit_on_a_request_that_no_step_sends_is_not_a_failure() {
     let project = Project::empty();
     let scenario = format!(
         "version = 1\nnode.address = '{}'\n[client.http]\n\
-         usual = {{ request = 'GET /echo', weight = 10000, responses = [{{ status = 400 }}] }}\n\
+         usual = {{ request = 'GET /echo', weight = 10000, expect = 400 }}\n\
          rare = {{ request = 'GET /echo' }}\n[load]\nstages = [{{ for = '1s', rate = 10 }}]",
         server.url
     );

@@ -203,13 +203,13 @@ fn a_job_whose_state_is_unknown_at_its_deadline_is_no_pass() {
 }
 
 #[test]
-fn a_rule_that_never_matched_is_pointed_out_and_a_grpc_error_fails() {
+fn a_rule_that_never_matched_is_undecided_and_a_grpc_error_fails() {
     let server = Server::start(None);
     let project = project(
         "load.timeout = '60s'\n[client.http]\na = { request = 'GET /', responses = [{ status = 302 }] }\nb.request = 'POST /grpc'",
     );
     run(&project, &server, &[])
-        .shows("warnings", "client.http.a.responses[0] never matched")
+        .shows("findings.text", "client.http.a.responses[0] never matched")
         .shows("errors.example", "200 gRPC NOT_FOUND");
 }
 

@@ -35,7 +35,7 @@ fn the_load_waits_for_the_upstream_and_redirects_stay_at_the_node() {
 }
 
 #[test]
-fn a_load_that_accepts_404_and_gets_nothing_else_passes_with_a_warning() {
+fn a_load_that_accepts_404_and_gets_nothing_else_is_inconclusive() {
     let run = project("{ request = 'GET /absent', responses = [{ status = [404] }] }").run(&[]);
-    run.exits(0).shows("warnings", "only answered 404");
+    run.exits(3).shows("reasons", "only answered 404");
 }

@@ -121,7 +121,9 @@ impl Player<'_> {
                 }
             }
         }
-        dry_run.client().traffic().1.warnings().for_each(console::aside);
+        let (_, traffic) = dry_run.client().traffic();
+        let doubts = traffic.matches.iter().filter_map(|rule| rule.doubt());
+        traffic.warnings().chain(doubts).for_each(console::aside);
         Ok(())
     }
 

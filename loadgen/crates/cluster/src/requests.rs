@@ -94,6 +94,19 @@ pub struct RuleMatches {
     pub unmatched: u64,
 }
 
+impl RuleMatches {
+    /// Why the successes of the request are in doubt, if they are: none of them has met this rule.
+    pub fn doubt(&self) -> Option<String> {
+        let Self { operation, rule, matched, unmatched } = self;
+        (*matched == 0 && *unmatched > 0).then(|| {
+            format!(
+                "the rule client.http.{operation}.responses[{rule}] never matched, and any 2xx counted as ok; say with \
+                 `expect` what a success is"
+            )
+        })
+    }
+}
+
 /// The responses of one status to one operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusCount {
@@ -120,22 +133,14 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Points out cookies that may have caused errors, and success rules that never matched while responses succeeded.
+    /// Points out cookies that may have caused errors.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let cookies = self.timings.iter().find(|one| one.rejected_with_cookies > 0).map(|one| {
+        self.timings.iter().filter(|one| one.rejected_with_cookies > 0).take(1).map(|one| {
             format!(
                 "{} failed with cookies from earlier responses; client.cookies = false sends none",
                 one.operation
             )
-        });
-        let rules = self.matches.iter().filter(|one| one.matched == 0 && one.unmatched > 0).map(|one| {
-            format!(
-                "the rule client.http.{}.responses[{}] never matched, and any 2xx counted as ok; use `expect` to \
-                 require it",
-                one.operation, one.rule
-            )
-        });
-        cookies.into_iter().chain(rules)
+        })
     }
 }
 

@@ -49,11 +49,15 @@ pub fn totals<'a>(counts: impl IntoIterator<Item = &'a StatusCount>) -> BTreeMap
     totals
 }
 
-/// The remedy for a status with which servers refuse an unknown host or path.
+/// The remedy for a status with which servers refuse an unknown host, path or user.
 pub fn addressing_hint(status: u16) -> Option<&'static str> {
-    matches!(status, 400 | 404 | 421).then_some(
-        "request a path that exists, and set client.headers.Host to a name that the server accepts",
-    )
+    match status {
+        400 | 404 | 421 => {
+            Some("request a path that exists, and set client.headers.Host to a name that the server accepts")
+        }
+        401 | 403 => Some("send credentials, or request a path that needs none"),
+        _ => None,
+    }
 }
 
 /// Points out a load that only got such refusals, even if its rules count them as successes.

@@ -6,7 +6,10 @@ pub use loadgen_cluster::requests::{RuleMatches, Timing, Traffic};
 use loadgen_scenario::Scenario;
 
 use crate::{
-    Bounds, Operation, Operations, RecordError, file, rows,
+    Bounds, Operation, Operations, RecordError, file,
+    properties::{Modality, Property, Source},
+    rows,
+    statuses::{self, StatusCount},
     table::{Storage, Table},
 };
 
@@ -72,6 +75,20 @@ pub fn write(folder: &Path, parts: &[Traffic]) -> Result<(), RecordError> {
     rows::write_optional(&folder.join(file::MATCHES), &Vec::from_iter(matches.into_values()))
 }
 
+/// An undecided property for each request whose successes may be none: no response met its rule for success, or that rule
+/// only accepted refusals.
+pub(crate) fn doubts(traffic: &Traffic, statuses: &[StatusCount]) -> Vec<Property> {
+    let refusals = statuses::warning(statuses).map(|why| format!("{why}; if that is intended, use `expect`"));
+    let doubt = |rule: &RuleMatches| {
+        let why = rule.doubt().or_else(|| refusals.clone().filter(|_| rule.matched > 0))?;
+        let property = Property::new(Source::Response, rule.operation.clone(), Modality::Sometimes);
+        Some(Property { undecided: true, detail: Some(why), ..property })
+    };
+    let mut doubts = Vec::from_iter(traffic.matches.iter().filter_map(doubt));
+    doubts.dedup_by(|a, b| a.name == b.name);
+    doubts
+}
+
 /// Whether the run has ended before this flow.
 pub fn is_cut_off(flow: &Operation) -> bool {
     flow.sent_ns().is_some() && flow.done_ns().is_none()
@@ -93,4 +110,24 @@ pub fn read_flows(
         }
     }
     Ok(flows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_for_success_must_match_something_other_than_refusals() {
+        let doubt = |matched, unmatched, status| {
+            let operation = || "a".to_owned();
+            let matches = vec![RuleMatches { operation: operation(), rule: 0, matched, unmatched }];
+            let statuses = [StatusCount { operation: operation(), status, count: 9 }];
+            doubts(&Traffic { matches, ..Traffic::default() }, &statuses).pop()?.detail
+        };
+        assert!(doubt(0, 9, 200).unwrap().contains("client.http.a.responses[0] never matched"));
+        assert!(doubt(9, 0, 401).unwrap().contains("only answered 401"));
+        assert!(doubt(9, 0, 404).unwrap().contains("only answered 404"));
+        // In the last case, the requests have failed.
+        assert_eq!([doubt(9, 0, 302), doubt(1, 8, 200), doubt(0, 0, 404)], [None, None, None]);
+    }
 }

@@ -291,6 +291,9 @@ impl RunDirectory {
         evidence.labels = scenario.cluster.node_labels();
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
+        let (statuses, traffic) = (statuses::read(path)?, traffic::read(path)?);
+        let mut properties = Properties::read(path)?;
+        properties.all.extend(traffic::doubts(&traffic, &statuses));
         Ok(Self {
             logs,
             quotes,
@@ -300,11 +303,11 @@ impl RunDirectory {
             evidence,
             kept: kept(path),
             resources: resources::read(path)?,
-            statuses: statuses::read(path)?,
-            traffic: traffic::read(path)?,
+            statuses,
+            traffic,
             flows: traffic::read_flows(&path.join(file::FLOWS), &scenario, storage)?.into(),
             flow_durations: traffic::read_flows(&path.join(file::FLOW_DURATIONS), &scenario, storage)?.into(),
-            properties: Properties::read(path)?,
+            properties,
             calls: RecordedCalls::read(path)?,
             transitions: transitions::read(path)?,
             tasks: tasks::read(path)?,
