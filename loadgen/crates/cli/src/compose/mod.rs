@@ -142,8 +142,8 @@ fn render(
     }
     let mut request = format!("request = {}", Value::from(format!("GET {path}")));
     if !expects_success {
-        request += "\n# These show that the path exists. If it gets 404, request another.\n\
-                    responses = [{ status = [200, 204, 301, 302, 303, 307, 308, 401, 405] }]";
+        request += "\n# A redirect counts as success. If it gets 401, 404 or 405, request another path.\n\
+                    responses = [{ status = [200, 204, 301, 302, 303, 307, 308] }]";
     }
     format!(
         include_str!("scenario.txt"),
@@ -173,5 +173,12 @@ mod tests {
             assert_eq!(read(Some(&endpoint)).unwrap().cluster.nodes, 9);
         }
         assert!(read(None).unwrap_err().contains("node.ports.client"));
+    }
+
+    #[test]
+    fn the_probe_takes_no_refusal_for_success() {
+        let text = render("compose.yaml", None, &ServiceOutline::default(), None, "localhost");
+        let rules = text.lines().find(|line| line.starts_with("responses")).unwrap();
+        assert!(rules.contains("302") && !rules.contains(" 40"), "{rules}");
     }
 }
