@@ -84,8 +84,6 @@ pub(crate) struct Container {
     pub(crate) is_supervised: AtomicBool,
     /// Whether it runs test commands, and so takes no faults.
     pub(crate) is_exempt: AtomicBool,
-    /// Whether its health check has not passed even before the first fault.
-    pub(crate) ignores_health: AtomicBool,
     /// Whether a fault may have made it exit with 0 since its last start.
     pub(crate) is_interrupted: AtomicBool,
     /// Whether the engine has delivered a signal to end it since its last start.
@@ -122,7 +120,6 @@ impl Container {
             policy: Mutex::default(),
             is_supervised: AtomicBool::default(),
             is_exempt: AtomicBool::default(),
-            ignores_health: AtomicBool::default(),
             is_interrupted: AtomicBool::default(),
             is_signalled: Arc::default(),
             last_seen: Mutex::default(),
@@ -283,6 +280,12 @@ impl Container {
             cpu: Duration::from_nanos(stats.cpu_stats?.cpu_usage?.total_usage?),
             memory_bytes: memory.usage?.saturating_sub(cache.unwrap_or(0)),
         })
+    }
+
+    /// Says that the service does not start, with the end of its log.
+    pub(crate) async fn start_error(&self, why: &str) -> DriverError {
+        let reason = self.log_tail().await.after(why);
+        LocalError::ServiceStart { node: self.id, name: self.label(), reason }.into()
     }
 
     /// Whether it is a job that has done its work.

@@ -93,17 +93,14 @@ impl ContainerCluster {
     /// Waits until a service that is not a node runs, and passes its health check if it has one.
     async fn wait_until_healthy(&self, service: &Container) -> Result<(), DriverError> {
         let limit = self.spec(&self.nodes()[0])?.ready_timeout;
-        let is_ignored = service.ignores_health.load(Ordering::SeqCst);
-        let why =
-            match service.health(false).wait(Some(if is_ignored { Duration::ZERO } else { limit })).await? {
-                Outcome::Exited(state) if !service.has_completed(&state) => how_it_ended(&state),
-                Outcome::Unhealthy if !is_ignored => {
-                    format!("it is not healthy after {limit:?}; if it needs longer, raise node.ready.timeout")
-                }
-                _ => return Ok(()),
-            };
-        let reason = service.log_tail().await.after(&why);
-        Err(LocalError::ServiceStart { node: service.id, name: service.label(), reason }.into())
+        let why = match service.health(false).wait(Some(limit)).await? {
+            Outcome::Exited(state) if !service.has_completed(&state) => how_it_ended(&state),
+            Outcome::Unhealthy => {
+                format!("it is not healthy after {limit:?}; if it needs longer, raise node.ready.timeout")
+            }
+            _ => return Ok(()),
+        };
+        Err(service.start_error(&why).await)
     }
 
     /// Waits until a node has started.

@@ -1,6 +1,6 @@
 //! Waits until the services of a project that has just started are healthy, and its jobs have ended.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use loadgen_cluster::{DriverError, MemberKind};
@@ -36,14 +36,12 @@ impl ContainerCluster {
             sleep(POLL_INTERVAL).await;
         }
         let limit = self.spec(&self.nodes()[0])?.ready_timeout;
-        // Compose accepts this too, as long as nothing depends on the check.
         if let Outcome::Unhealthy = service.health(true).wait(Some(limit)).await? {
-            service.ignores_health.store(true, Ordering::SeqCst);
-            loadgen_console::aside(format_args!(
-                "warning: {} is not healthy after {limit:?}, so its health check is ignored; if it needs longer, \
-                     raise node.ready.timeout",
-                service.label()
-            ));
+            let why = format!(
+                "it is not healthy after {limit:?}; if it needs longer, raise node.ready.timeout, and if its health \
+                 check is wrong, correct or disable that"
+            );
+            return Err(service.start_error(&why).await);
         }
         Ok(())
     }

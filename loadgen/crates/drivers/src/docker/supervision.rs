@@ -9,7 +9,6 @@ use bollard::models::ContainerState;
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
     DriverError, DriverFuture, MemberKind,
-    error::LocalError,
     supervision::{Exit, Supervision},
 };
 use tokio::time::{Instant, sleep};
@@ -33,6 +32,10 @@ impl ContainerCluster {
         if let (MemberKind::Service, Some(false), Some(code @ 1..)) =
             (MemberKind::of(container.id), state.running, state.exit_code)
         {
+            if state.health.is_some() {
+                let why = format!("it has a health check, and exited with code {code} before the load");
+                return Err(container.start_error(&why).await);
+            }
             loadgen_console::aside(format_args!(
                 "warning: {} exited with code {code} before the load",
                 container.label()
@@ -58,10 +61,7 @@ async fn wait_until_steady(container: &Container, limit: Duration) -> Result<(),
             Some(true) if state.exit_code == Some(0) => return Ok(()),
             Some(true) if began.elapsed() > limit => {
                 let why = format!("it keeps exiting after {limit:?} (node.ready.timeout)");
-                let reason = container.log_tail().await.after(&why);
-                return Err(
-                    LocalError::ServiceStart { node: container.id, name: container.label(), reason }.into()
-                );
+                return Err(container.start_error(&why).await);
             }
             Some(true) => {}
             _ if is_new && began.elapsed() < STEADY_TIMEOUT => {}
