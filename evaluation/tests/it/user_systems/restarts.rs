@@ -35,6 +35,10 @@ networks:
 
 /// Runs the project with these changes to its services.
 fn run(services: &str, options: &[&str], check: impl FnOnce(&Run)) {
+    with_project(services, |project| check(&project.run(options)));
+}
+
+fn with_project(services: &str, test: impl FnOnce(&Project)) {
     if !has(&["cc", "docker-compose"]) || !can_cut_containers() || !has_fuse() {
         return;
     }
@@ -50,7 +54,7 @@ fn run(services: &str, options: &[&str], check: impl FnOnce(&Run)) {
     ] {
         fs::write(project.path().join(name), text).unwrap();
     }
-    check(&project.run(options));
+    test(&project);
 }
 
 fn starts(run: &Run, name: &str) -> usize {
@@ -105,6 +109,19 @@ fn pauses_heal_although_checks_and_health_checks_keep_starting() {
         let events = fs::read_to_string(run.exits(0).folder.join("events.csv")).unwrap();
         assert_eq!(events.lines().filter(|line| line.starts_with("heal,")).count(), pauses.len());
     });
+}
+
+#[test]
+fn a_service_that_is_never_healthy_or_whose_assertions_would_be_lost_ends_the_run() {
+    for (services, why) in [
+        ("worker: { healthcheck: { test: [CMD, /absent] } }", "worker does not start: it is not healthy"),
+        ("worker: { volumes: ['./fragile.c:/usr/lib/libvoidstar.so:ro'] }", "cannot be collected"),
+    ] {
+        with_project(services, |project| {
+            let (code, text) = project.output(&["run", "scenario.toml", "--set=node.ready.timeout='5s'"]);
+            assert!(code == 2 && text.contains(why), "{text}");
+        });
+    }
 }
 
 #[test]

@@ -69,7 +69,7 @@ pub(crate) struct Generator {
 
 impl Resources {
     /// Connects to the engines, removes the remains of crashed runs, and starts a watchdog on each host.
-    pub(crate) async fn open(mut options: DriverOptions, run: String) -> Result<Self, DriverError> {
+    pub(crate) async fn open(options: DriverOptions, run: String) -> Result<Self, DriverError> {
         let mut engines = try_join_all(options.hosts.iter().map(Engine::at)).await?;
         if engines.is_empty() {
             let engine = Engine::connect().await?;
@@ -81,11 +81,10 @@ impl Resources {
                 && root.to_str().is_some()
                 && crate::docker::sdk::shares_files(&engines[0]).await)
         {
-            loadgen_console::aside(
-                "warning: assertions in containers are not collected, because the engine does not share this machine's \
-                 files; workload.assertions = false silences this",
-            );
-            options.assertions = None;
+            return Err(DriverError::new(
+                "assertions in containers cannot be collected, because the Docker engine does not share this machine's \
+                 files; if your programs make none, set workload.assertions = false",
+            ));
         }
         let swept: usize = try_join_all(engines.iter().map(owner::sweep)).await?.into_iter().sum();
         if swept > 0 {

@@ -6,10 +6,7 @@ use std::{
     io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom},
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     thread,
     time::Duration,
 };
@@ -47,7 +44,6 @@ pub(super) struct Collector {
     /// The zero of the ledger's times.
     pub(super) epoch: Instant,
     folders: Mutex<BTreeMap<PathBuf, Folder>>,
-    has_warned: AtomicBool,
 }
 
 #[derive(Default)]
@@ -69,13 +65,8 @@ struct Cursor {
 
 impl Collector {
     pub(super) fn start(root: PathBuf, ledger: Ledger) -> io::Result<Arc<Self>> {
-        let collector = Arc::new(Self {
-            root,
-            ledger: ledger.into(),
-            epoch: Instant::now(),
-            folders: Mutex::default(),
-            has_warned: false.into(),
-        });
+        let collector =
+            Arc::new(Self { root, ledger: ledger.into(), epoch: Instant::now(), folders: Mutex::default() });
         let weak = Arc::downgrade(&collector);
         thread::Builder::new().name("assertions".to_owned()).spawn(move || {
             loop {
@@ -146,7 +137,10 @@ impl Collector {
         if file.read_exact_at(&mut last, cursor.offset - cursor.last.len() as u64).is_err()
             || last != cursor.last
         {
-            self.warn_of_truncation(origin);
+            // What was written just before is lost, and nothing shows whether that was anything.
+            let why = "the Go SDK truncates its file at its start, so assertions of an earlier program may be lost; give \
+                       each program a file $ANTITHESIS_OUTPUT_DIR/sdk-NAME.jsonl";
+            self.doubt(origin, "truncated file", why);
             *cursor = Cursor::default();
         }
         file.seek(SeekFrom::Start(cursor.offset))?;
@@ -185,17 +179,6 @@ impl Collector {
         Ok(())
     }
 
-    /// What was written just before is lost, but nothing shows whether that was anything.
-    fn warn_of_truncation(&self, origin: &Origin) {
-        if !self.has_warned.swap(true, Ordering::Relaxed) {
-            loadgen_console::aside(format_args!(
-                "warning: a program of {} has truncated its file of assertions, as the Go SDK does at its start, so those of an \
-                 earlier program may be lost; give each program a file $ANTITHESIS_OUTPUT_DIR/sdk-NAME.jsonl",
-                origin.name.as_deref().unwrap_or("this run")
-            ));
-        }
-    }
-
     fn doubt(&self, origin: &Origin, place: &str, why: &str) {
         let name = origin.name.as_deref().unwrap_or_default();
         self.ledger.lock().doubt(READABLE, &format!("{place} from {name}: {why}"));
@@ -207,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_was_truncated_is_warned_of() {
+    fn a_file_that_was_truncated_leaves_the_assertions_undecided() {
         let root = tempfile::tempdir().unwrap();
         let file = root.path().join("app/sdk-app.jsonl");
         fs::create_dir(root.path().join("app")).unwrap();
@@ -215,7 +198,7 @@ mod tests {
         for (line, expected) in [("{\"first\": 1}\n", false), ("{\"second\": 2}\n", true)] {
             fs::write(&file, line).unwrap();
             collector.poll();
-            assert_eq!(collector.has_warned.load(Ordering::Relaxed), expected);
+            assert_eq!(collector.ledger.lock().entry(READABLE).undecided, expected);
         }
     }
 }

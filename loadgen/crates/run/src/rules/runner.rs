@@ -305,8 +305,7 @@ impl Runner {
     /// Creates the folder for the assertions of an execution, unless these are not collected.
     async fn open(&self, job: &Job, folder: PathBuf) -> io::Result<bool> {
         let (collector, is_inside) = (self.collector.clone(), job.host.is_some());
-        if !self.site.system.collects_assertions || (is_inside && !folder.parent().is_some_and(Path::is_dir))
-        {
+        if !self.site.system.collects_assertions {
             return Ok(false);
         }
         let origin = Origin { node: None, name: Some(job.name.clone()) };

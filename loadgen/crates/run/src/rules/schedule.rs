@@ -40,14 +40,6 @@ impl Schedule {
         let commands = catalog::find(settings, &runner.site, &mut rng).await?;
         for Command { job, .. } in &commands {
             runner.site.launch(job)?;
-            let is_cut_off =
-                job.host.as_ref().is_some_and(|host| !runner.collector.root.join(&host.label).is_dir());
-            if is_cut_off && runner.site.system.collects_assertions {
-                return Err(DriverError::new(
-                    "the Docker engine does not share this machine's files, so assertions would be lost; run on its \
-                     machine, or set workload.assertions = false",
-                ));
-            }
         }
         Ok(Self { settings: settings.clone(), commands, rng, is_paused: watch::Sender::default() })
     }

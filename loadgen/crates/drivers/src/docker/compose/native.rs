@@ -28,10 +28,10 @@ pub(super) async fn replace(
     for container in plan.nodes.iter().chain(&plan.others) {
         let service = &plan.config["services"][&container.name];
         if items(&service["volumes"]).iter().any(mounts_library) {
-            native::warn(&container.name, "the Compose file mounts it; copy it into the image instead");
-        } else {
-            users.entry(text(&service["image"]).to_owned()).or_default().push(&container.name);
+            let why = "the Compose file mounts it; copy it into the image instead";
+            return Err(native::uncollected(&container.name, why));
         }
+        users.entry(text(&service["image"]).to_owned()).or_default().push(&container.name);
     }
     let mut pull = vec!["pull"];
     for (image, names) in &users {

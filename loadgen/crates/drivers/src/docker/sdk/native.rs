@@ -35,10 +35,8 @@ pub(crate) async fn replacement(
     // Each image is examined once. An empty file stands for no replacement.
     let path = root.join(format!("{}.so", blake3::hash(image.as_bytes())));
     if !path.exists() {
-        let library = patched(engine, image, labels, root).await.unwrap_or_else(|error| {
-            warn(image, error);
-            Vec::new()
-        });
+        let library =
+            patched(engine, image, labels, root).await.map_err(|error| uncollected(image, error))?;
         fs::write(&path, library)
             .and_then(|()| fs::set_permissions(&path, Permissions::from_mode(0o755)))
             .map_err(at_path(&path))?;
@@ -46,11 +44,12 @@ pub(crate) async fn replacement(
     Ok((path.metadata().map_err(at_path(&path))?.len() > 0).then_some(path))
 }
 
-/// Says why the library of an image or service stays as it is.
-pub(crate) fn warn(owner: &str, why: impl std::fmt::Display) {
-    loadgen_console::aside(format_args!(
-        "warning: assertions that {owner} sends to {PATH} are not collected: {why}"
-    ));
+/// Says why the library of an image or service cannot be replaced.
+pub(crate) fn uncollected(owner: &str, why: impl std::fmt::Display) -> DriverError {
+    DriverError::new(format!(
+        "assertions that {owner} sends to {PATH} cannot be collected: {why}; to run without assertions, set \
+         workload.assertions = false"
+    ))
 }
 
 async fn patched(
