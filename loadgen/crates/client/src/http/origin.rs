@@ -283,7 +283,8 @@ impl Origin {
 
     pub(super) async fn connect(&self, client: u32) -> Result<Connection, String> {
         let mut stream = self.dial(client).await.map_err(|error| {
-            if let Some(lack) = lack(&error) {
+            let namespace = self.dialer.namespace.as_ref().and_then(|namespace| namespace.parse().ok());
+            if let Some(lack) = lack(&error, namespace) {
                 self.dialer.defect.report(format!("the load generator's machine has run out of {lack}"));
             }
             format!("cannot connect to {}: {}", self.address, veil_env::os_error::plain(&error.to_string()))
@@ -340,8 +341,7 @@ impl Origin {
             (Ok(address), Some(namespace)) => {
                 let namespace: Namespace = namespace.parse().map_err(io::Error::other)?;
                 // Another process creates the socket, and other operations must not wait for that.
-                let socket =
-                    spawn_blocking(move || namespace.tcp_socket()).await?.map_err(io::Error::other)?;
+                let socket = spawn_blocking(move || namespace.tcp_socket()).await??;
                 (TcpSocket::from_std_stream(socket.into()), address)
             }
             // `Tcp` knows these names.
@@ -362,14 +362,20 @@ impl Origin {
     }
 }
 
-/// What this machine lacked, if that is why it could not connect.
-fn lack(error: &io::Error) -> Option<&'static str> {
+/// What this machine lacked, if that is why it could not connect. An isolated network has ports of its own.
+fn lack(error: &io::Error, namespace: Option<Namespace>) -> Option<&'static str> {
     // An address of a protocol that the machine does not have gives the same error.
     let has_no_port = || {
-        let bound = TcpSocket::new_v4().and_then(|socket| socket.bind(([0, 0, 0, 0], 0).into()));
+        let socket = match namespace {
+            Some(namespace) => namespace.tcp_socket().map(|socket| TcpSocket::from_std_stream(socket.into())),
+            None => TcpSocket::new_v4(),
+        };
+        let bound = socket.and_then(|socket| socket.bind(([0, 0, 0, 0], 0).into()));
         bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
     };
-    match Errno::from_io_error(error)? {
+    // The errors of a name lookup and of reaching an isolated network have no code, so a new descriptor has to tell.
+    let new_descriptor = || Errno::from_io_error(&TcpSocket::new_v4().err()?);
+    match Errno::from_io_error(error).or_else(new_descriptor)? {
         Errno::MFILE | Errno::NFILE => Some("file descriptors; raise `ulimit -n`"),
         Errno::ADDRNOTAVAIL if has_no_port() => Some(
             "local ports; let the service keep connections open, lower the rate, or widen net.ipv4.ip_local_port_range",
@@ -427,9 +433,13 @@ mod tests {
 
     #[test]
     fn only_what_this_machine_lacks_is_its_own_failure() {
-        assert!(lack(&Errno::MFILE.into()).unwrap().starts_with("file descriptors"));
+        assert!(lack(&Errno::MFILE.into(), None).unwrap().starts_with("file descriptors"));
         // There are free ports.
-        assert_eq!([Errno::ADDRNOTAVAIL, Errno::CONNREFUSED].map(|error| lack(&error.into())), [None; 2]);
+        assert_eq!(
+            [Errno::ADDRNOTAVAIL, Errno::CONNREFUSED].map(|error| lack(&error.into(), None)),
+            [None; 2]
+        );
+        assert_eq!(lack(&io::Error::other("the host name is unknown"), None), None);
     }
 
     #[test]
