@@ -1,10 +1,10 @@
 //! Makes the [control](loadgen_judge::control) of a run.
 
-use std::{collections::BTreeMap, fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
 use evaluation_analysis::{failover, findings, limit};
 use loadgen_console as console;
-use loadgen_judge::{Finding, control};
+use loadgen_judge::control;
 use loadgen_record::{file, read::RunDirectory};
 use loadgen_run::{Retention, RunOptions, WatchOptions, live::DisplayMode};
 use loadgen_scenario::{Driver, Scenario};
@@ -16,14 +16,6 @@ const NO_COPY: &str = "nodes that were already running have no fresh copy for a 
 /// Whether age or load may change a system in ways that Veil does not know.
 pub fn may_need_control(scenario: &Scenario) -> bool {
     scenario.cluster.user_system().is_some() && scenario.cluster.driver != Driver::Simulated
-}
-
-/// How long the control of a run with these findings has to be, s; `None` if it has a failure that no control can change.
-pub fn length_of_control(run: &RunDirectory, findings: &[&Finding], exits_s: Option<f64>) -> Option<f64> {
-    let (open, others): (Vec<&Finding>, _) =
-        findings.iter().copied().partition(|one| control::applies_to(one, &run.scenario));
-    let lengths = open.iter().map(|one| control::length_for(one, run)).chain(exits_s);
-    lengths.reduce(f64::max).filter(|_| !others.iter().any(|one| one.is_failure()))
 }
 
 /// Like [`execute`], and adds a control if the verdict depends on one.
@@ -43,7 +35,7 @@ pub fn execute_with_control(options: RunOptions, reseed: Option<Reseed>) -> Resu
     let found = findings::find(&run, &failovers, &[], &limit::evaluate(&run, &failovers));
     let causes = Vec::from_iter(found.iter().filter(|one| !one.is_consequence(&found)));
     if let Some(length_s) =
-        length_of_control(&run, &causes, control::length_for_exits(&run.excused, run.end_s()))
+        control::length(&run, &causes, control::length_for_exits(&run.excused, run.end_s()))
     {
         console::remark(format_args!(
             "running a control without faults for {length_s:.0} s, to see what the load alone does"
@@ -65,11 +57,7 @@ pub fn add_control(
 ) -> Result<(), Failure> {
     let is_running = options.nodes.is_some() || options.scenario.cluster.is_running();
     let options = RunOptions {
-        scenario: without_faults(
-            options.scenario,
-            run,
-            Duration::from_secs(length_s.ceil() as u64).max(Duration::from_secs(1)),
-        ),
+        scenario: control::scenario(options.scenario, run, length_s),
         out: folder.to_owned(),
         retention: Retention::Remove,
         watch: WatchOptions { shown: DisplayMode::Not, ..WatchOptions::default() },
@@ -89,21 +77,4 @@ pub fn add_control(
         }
     };
     stored.map_err(|error| Failure::Unusable(anyhow::Error::from(error).context("cannot store the control")))
-}
-
-fn without_faults(mut scenario: Scenario, run: &RunDirectory, length: Duration) -> Scenario {
-    (scenario.faults, scenario.chaos, scenario.pass.limits, scenario.pass.implied) = Default::default();
-    scenario.cluster.skip_prepare();
-    let load = &mut scenario.load;
-    load.stages.clone_from(&run.scenario.load.stages);
-    load.end_after(length);
-    // Trials ask for rare requests more often than the mix does, which may use up their quota.
-    if !run.trials.is_empty() && load.flows.is_empty() {
-        let mut counts = BTreeMap::<_, u64>::new();
-        run.rows().iter().for_each(|one| *counts.entry(one.kind).or_default() += 1);
-        for (kind, weight) in load.mix.iter_mut().filter(|(_, weight)| **weight > 0) {
-            *weight = 1 + (10_000 * counts.get(kind).unwrap_or(&0) / run.rows().len().max(1) as u64) as u32;
-        }
-    }
-    scenario
 }

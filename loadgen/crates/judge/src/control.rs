@@ -2,6 +2,8 @@
 //!
 //! The control is made only if the verdict depends on it. It is stored in the run directory, and judged with the run.
 
+use std::{collections::BTreeMap, time::Duration};
+
 use loadgen_record::{
     excused::Excused,
     properties::{Modality, Source},
@@ -15,7 +17,7 @@ use crate::{
     excuses::{CONTROL, DECIDING_S, LOST_CONNECTION},
     service::{
         Answers, Confidence, Service,
-        recorded::{answers_to, reference_in},
+        recorded::{answers_to, dead_at_end, reference_in},
     },
 };
 
@@ -47,7 +49,7 @@ fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
 }
 
 /// How long the control of a finding has to be, s. While a check waits, the load pauses, and the system's age no longer matters.
-pub fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
+fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
     let trial = finding.trial.and_then(|index| run.trials.get(index));
     let loaded = trial.and_then(|trial| run.rows().due_between(trial.healed_s, trial.ended_s).last());
     let loaded_s = loaded.filter(|_| finding.rule != Rule::Steady).map(|last| last.due_s());
@@ -63,6 +65,32 @@ fn exits(excused: &[Excused]) -> impl Iterator<Item = &Excused> {
 pub fn length_for_exits(excused: &[Excused], load_s: f64) -> Option<f64> {
     let fewest = exits(excused).map(|one| one.count).min()?;
     Some(load_s * (EXITS / fewest as f64).min(1.0))
+}
+
+/// How long the control of a run with these findings has to be, s; `None` if it needs none, or has a failure that none can change.
+pub fn length(run: &RunDirectory, findings: &[&Finding], exits_s: Option<f64>) -> Option<f64> {
+    let (open, others): (Vec<&Finding>, _) =
+        findings.iter().copied().partition(|one| applies_to(one, &run.scenario));
+    let lengths = open.iter().map(|one| length_for(one, run)).chain(exits_s);
+    lengths.reduce(f64::max).filter(|_| !others.iter().any(|one| one.is_failure()))
+}
+
+/// Turns the scenario of a run into that of its control.
+pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Scenario {
+    (scenario.faults, scenario.chaos, scenario.pass.limits, scenario.pass.implied) = Default::default();
+    scenario.cluster.skip_prepare();
+    let load = &mut scenario.load;
+    load.stages.clone_from(&run.scenario.load.stages);
+    load.end_after(Duration::from_secs(length_s.ceil().max(1.0) as u64));
+    // Trials ask for rare requests more often than the mix does, which may use up their quota.
+    if !run.trials.is_empty() && load.flows.is_empty() {
+        let mut counts = BTreeMap::<_, u64>::new();
+        run.rows().iter().for_each(|one| *counts.entry(one.kind).or_default() += 1);
+        for (kind, weight) in load.mix.iter_mut().filter(|(_, weight)| **weight > 0) {
+            *weight = 1 + (10_000 * counts.get(kind).unwrap_or(&0) / run.rows().len().max(1) as u64) as u32;
+        }
+    }
+    scenario
 }
 
 /// The part of a failed wait whose answers have decided it.
@@ -93,7 +121,7 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
         let own = own.filter(|request| run.scenario.operation_name(request.kind) == one.subject);
         now = Answers::default();
         own.filter_map(|request| request.latency_ns())
-            .for_each(|ns| now.add(Ok(()), std::time::Duration::from_nanos(ns)));
+            .for_each(|ns| now.add(Ok(()), Duration::from_nanos(ns)));
     }
     match reference.compare(&now, Confidence::Likely) {
         Service::AsGood => Ok(true),
@@ -121,11 +149,12 @@ pub(crate) fn apply(run: &Observations, findings: &mut Vec<Finding>) {
     let Some(control) = &run.control else { return };
     let doubt = |text| Some(Doubt { reason: CONTROL, fault: None, text });
     findings.retain_mut(|finding| {
-        // The limit has already taken the control as its reference.
-        if !applies_to(finding, run.scenario) || matches!(finding.rule, Rule::Limit { .. }) {
-            return true;
-        }
         let why = match control {
+            Ok((control, _)) if matches!(finding.kind, Kind::Outage | Kind::Unavailable) => {
+                dead_at_end(control)
+            }
+            // The limit has already taken the control as its reference.
+            _ if !applies_to(finding, run.scenario) || matches!(finding.rule, Rule::Limit { .. }) => None,
             Err(why) => Some((*why).to_owned()),
             Ok((control, _)) if finding.rule == Rule::Steady => match is_usual(finding, run, control) {
                 Ok(true) => return false,

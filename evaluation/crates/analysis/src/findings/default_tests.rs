@@ -29,14 +29,29 @@ fn errors_without_a_fault_fail_unless_they_are_few_or_allowed() {
     let others = LoadTest { limits: vec!["item.success_rate >= 50%", "ok >= 1"], ..LoadTest::default() };
     assert_eq!(verdict(&refusing(0.05, 0, others)), Verdict::Fail);
     run.scenario.load.stages[0].rate_from = 1.0;
-    assert_eq!(verdict(&run), Verdict::Pass, "a sweep may overload on purpose");
+    assert_eq!(verdict(&run), Verdict::Fail, "a sweep does not overload at its lowest rates");
+    let mut sweep = refusing(0.05, 10, LoadTest::default());
+    assert_eq!(verdict(&sweep), Verdict::Fail);
+    sweep.scenario.load.stages[0].rate_from = 1.0;
+    assert_eq!(verdict(&sweep), Verdict::Pass, "a sweep may overload on purpose");
 }
 
 #[test]
 fn errors_that_begin_with_a_fault_and_last_fail() {
     let killed = || LoadTest { faults: vec![(5.0, 6.0)], ..LoadTest::default() };
     let assessment = assess(&refusing(0.25, 6, killed()));
-    assert!(assessment.failures().any(|finding| finding.signature() == "not_recovered/steady/list"));
+    assert!(assessment.failures().any(|finding| finding.signature() == "not_recovered/recovered"));
     assert_eq!(verdict(&refusing(0.25, 0, killed())), Verdict::Pass, "they were there before");
     assert_eq!(verdict(&refusing(0.05, 6, killed())), Verdict::Pass, "they are within the tolerance");
+}
+
+#[test]
+fn lasting_errors_are_only_blamed_on_a_fault_if_a_control_does_not_have_them() {
+    let mut run = refusing(0.25, 6, LoadTest { faults: vec![(5.0, 6.0)], ..LoadTest::default() });
+    for (share, expected) in [(0.0, Verdict::Fail), (0.25, Verdict::Pass), (1.0, Verdict::Inconclusive)] {
+        run.control = Some(Ok(refusing(share, 6, LoadTest::default()).into()));
+        assert_eq!(verdict(&run), expected, "{share}");
+    }
+    run.control = Some(Err("there is no copy".to_owned()));
+    assert_eq!(verdict(&run), Verdict::Inconclusive);
 }

@@ -258,11 +258,7 @@ fn implied_limits_stand_in_the_report_like_written_ones() {
     let limits = assess(&SyntheticRun::leader_kill().run()).limits;
     let implied: Vec<Implied> = limits.iter().filter_map(|limit| limit.implied).collect();
     use Implied::{EveryStage, HalfAnswered, InTime, Recovered, WholeHistory};
-    assert_eq!(
-        implied,
-        [EveryStage, Recovered, Recovered, HalfAnswered, WholeHistory, InTime],
-        "{limits:#?}"
-    );
+    assert_eq!(implied, [EveryStage, Recovered, HalfAnswered, WholeHistory, InTime], "{limits:#?}");
     assert!(limits.iter().all(|limit| limit.holds), "{limits:#?}");
 }
 

@@ -23,7 +23,7 @@ use evaluation_analysis::{
 };
 use loadgen_cli::{
     Failure, Reseed,
-    control::{add_control, length_of_control, may_need_control},
+    control::{add_control, may_need_control},
 };
 use loadgen_judge::control;
 use loadgen_record::{properties::Property, read::RunDirectory};
@@ -179,7 +179,7 @@ impl Parent {
             .zip(self.args.exit_control)
             .map(|(own, most)| own.min(most));
         let has_copy = self.args.ask && may_need_control(&run.scenario) && !run.scenario.cluster.is_running();
-        let Some(length_s) = length_of_control(run, &new, exits_s).filter(|_| has_copy) else {
+        let Some(length_s) = control::length(run, &new, exits_s).filter(|_| has_copy) else {
             return Ok(None);
         };
         let first = new.iter().find(|one| control::applies_to(one, &run.scenario));

@@ -132,13 +132,8 @@ impl Plan {
             }
             return;
         };
-        // Each dequeue with an unknown outcome excuses a lost message, so some runs only drain at the end.
-        if spec.ending == Ending::Drain
-            && !settings.is_option("load.mix")
-            && load.sends(OperationKind::Add)
-            && rng.random()
-        {
-            load.mix.insert(OperationKind::Get.into(), 0);
+        if spec.ending == Ending::Drain && rng.random() {
+            dequeue_only_at_end(load, spec, settings);
         }
         // Only linearizability holds wherever a client goes. With `leader`, followers may be stale by design.
         match system.client.route {
@@ -147,6 +142,13 @@ impl Plan {
             Route::Any => self.changes.push(change("client.route", "fixed")),
             Route::Fixed | Route::Leader => {}
         }
+    }
+}
+
+/// A dequeue with an unknown outcome leaves it undecided whether a message was lost, so some runs only drain their queue at the end.
+pub(crate) fn dequeue_only_at_end(load: &mut Load, spec: &ModelSpec, settings: &Settings) {
+    if spec.ending == Ending::Drain && !settings.is_option("load.mix") && load.sends(OperationKind::Add) {
+        load.mix.insert(OperationKind::Get.into(), 0);
     }
 }
 

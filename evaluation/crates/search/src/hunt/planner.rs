@@ -8,6 +8,7 @@ use loadgen_scenario::{
     Arrival, Fault, Scenario, ScenarioError, Target,
     client::Driving,
     fault::{CrashPoint, FaultKind, FileOperation},
+    workload::ModelSpec,
 };
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -124,6 +125,8 @@ pub(crate) struct Planner {
     /// Whether the last run suggests that the system can take a higher rate.
     has_headroom: bool,
     isolates: bool,
+    /// Whether a run was undecided.
+    was_undecided: bool,
 }
 
 impl Planner {
@@ -161,6 +164,7 @@ impl Planner {
             runs: 0,
             has_headroom: false,
             isolates: false,
+            was_undecided: false,
         }
     }
 
@@ -181,6 +185,11 @@ impl Planner {
                 plan.draw_variables(settings, &mut self.rng);
             }
             self.runs += 1;
+        }
+        if let Some(workload) =
+            base.cluster.workload().filter(|_| self.was_undecided && !purpose.is_isolation())
+        {
+            plan::dequeue_only_at_end(&mut plan.scenario.load, ModelSpec::of(workload.model), settings);
         }
         if self.isolates || purpose.is_isolation() {
             plan.changes.push(change("node.network", "isolated"));
@@ -297,6 +306,7 @@ impl Planner {
         // No crash may cure the system before the last rules have seen it.
         let is_fit =
             run.faults.is_empty() || (!status.has_last_rules && age(run, status) < self.lifetime(run));
+        let most = if status.has_last_rules { 1 } else { usize::MAX };
         let Self { known, watches, rng, .. } = self;
         loop {
             if let Some(watch) = &mut run.watch {
@@ -322,7 +332,7 @@ impl Planner {
             let is_free = run.plan.trials.is_empty() || left.is_zero();
             let is_due = run.purpose == Purpose::Watch
                 || (run.purpose == Purpose::Search && is_free && watches.are_due(known, left));
-            match is_due.then(|| is_fit.then(|| watches.begin(known)).flatten()) {
+            match is_due.then(|| is_fit.then(|| watches.begin(known, most)).flatten()) {
                 None => return ControlFlow::Continue(()),
                 Some(None) => return ControlFlow::Break(None),
                 Some(watch) => (run.watch, run.plan.trials) = (watch, VecDeque::new()),
@@ -479,7 +489,7 @@ impl Planner {
             }
             Purpose::IsolationAgain => return,
             // A system that does not work would have it planned again and again.
-            Purpose::Watch if run.faults.is_empty() => _ = self.watches.begin(&self.known),
+            Purpose::Watch if run.faults.is_empty() => _ = self.watches.begin(&self.known, usize::MAX),
             Purpose::Search | Purpose::Retry(_) | Purpose::Repeat | Purpose::Watch => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());
@@ -489,6 +499,7 @@ impl Planner {
             decided.map_or(0, |one| one.operations),
         );
         let Some(outcome) = outcome else { return };
+        self.was_undecided |= decided.is_none();
         if outcome.fault_error.is_some() {
             self.failed.push(Avoided { triggers: Trigger::all(run.last_trial()), is_broad: false });
         }

@@ -37,7 +37,8 @@ impl Totals {
 
     /// An operation with a rule for its answers, if none of them ever got one.
     pub(crate) fn unanswered(&self) -> Option<&str> {
-        let mut rules = self.0.values().filter(|one| one.source == Source::Response);
+        let mut rules =
+            self.0.values().filter(|one| one.source == Source::Response && one.kind != Modality::Sometimes);
         let first = rules.clone().next()?;
         rules.all(|one| one.passes == 0).then_some(&first.name)
     }

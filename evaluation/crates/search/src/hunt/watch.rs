@@ -85,9 +85,10 @@ impl Watches {
         }
     }
 
-    /// Begins the next one.
-    pub(crate) fn begin(&mut self, known: &Knowledge) -> Option<Watch> {
-        let members = self.open(known).into_iter().next()?;
+    /// Begins the next one, for at most this many members.
+    pub(crate) fn begin(&mut self, known: &Knowledge, most: usize) -> Option<Watch> {
+        let mut members = self.open(known).into_iter().next()?;
+        members.truncate(most);
         self.begun.extend(members.iter().cloned());
         Some(Watch { members, watched_s: None })
     }

@@ -315,9 +315,12 @@ impl Http {
                 .iter()
                 .enumerate()
                 .filter(|(_, rule)| may_mislead && rule.answer == Answer::Ok);
-            traffic.matches.extend(rules.map(|(rule, _)| {
+            traffic.matches.extend(rules.map(|(rule, written)| {
                 let [matched, unmatched] =
                     [Some(rule), None].map(|key| counts.matches.get(&key).copied().unwrap_or(0));
+                // A list of statuses says what else may count as success.
+                let unmatched =
+                    if written.status.len() > 1 && written.when.is_none() { 0 } else { unmatched };
                 RuleMatches { operation: operation(), rule, matched, unmatched }
             }));
         }

@@ -41,6 +41,10 @@ fn latency_s(bin: usize) -> f64 {
     FIRST_BIN_S * (bin as f64 / BINS).exp2()
 }
 
+fn bin(latency_s: f64) -> usize {
+    (BINS * (latency_s / FIRST_BIN_S).log2()).round() as usize
+}
+
 impl Answers {
     /// These numbers of answers, of which nothing else is known.
     pub fn counted(ok: u64, failed: u64) -> Self {
@@ -56,7 +60,7 @@ impl Answers {
             return;
         }
         self.ok += 1;
-        let bin = (BINS * (latency.as_secs_f64() / FIRST_BIN_S).log2()).round() as usize;
+        let bin = bin(latency.as_secs_f64());
         self.latencies.resize(self.latencies.len().max(bin + 1), 0);
         self.latencies[bin] += 1;
     }
@@ -118,12 +122,7 @@ impl Answers {
 
     /// How many successes took longer.
     pub(super) fn slower_than(&self, limit_s: f64) -> u64 {
-        self.latencies
-            .iter()
-            .enumerate()
-            .filter(|(bin, _)| latency_s(*bin) > limit_s)
-            .map(|(_, count)| count)
-            .sum()
+        self.latencies.iter().skip(bin(limit_s).saturating_add(1)).sum()
     }
 
     /// Whether a request that has been in flight for this long may never be answered.

@@ -127,10 +127,8 @@ impl<'a> Endpoints<'a> {
     pub fn observe(&mut self, number: u64, count: Vec<(Endpoint, Answers)>, now_s: f64) {
         let earlier = if self.seen.0 == number { &self.seen.1[..] } else { &[] };
         // Most looks find nothing new.
-        if count == earlier {
-            return;
-        }
-        for one in &mut self.expected {
+        let has_news = count != earlier;
+        for one in self.expected.iter_mut().filter(|_| has_news) {
             let new = Answers::at(&count, one.endpoint).since(&Answers::at(earlier, one.endpoint));
             one.recovery.add(&new, now_s, &one.reference);
             if one.whole.ok == 0 && new.ok > 0 {
@@ -294,4 +292,126 @@ impl<'a> Endpoints<'a> {
 
 fn node_id((_, index): Endpoint) -> Option<u64> {
     index.map(|index| index as u64 + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scenario(client: &str) -> Scenario {
+        let head =
+            "version = 1\ncluster.nodes = 2\nnode.command = ['n']\nload.stages = [{ for = '1s', rate = 9 }]";
+        Scenario::parse(&format!("{head}\n{client}"), "a.toml").unwrap()
+    }
+
+    fn built_in() -> Scenario {
+        Scenario::parse("version = 1\nload.stages = [{ for = '1s', rate = 9 }]", "a.toml").unwrap()
+    }
+
+    const SERVICE: &str = "client.http = { health.request = 'GET /', order.request = 'POST /orders' }";
+    const STORE: &str = "client.command = ['c']\nworkload.name = 'set'";
+
+    /// Shows a new count in which everything succeeds, except that these operations have these answers at the second node. With
+    /// `is_alone`, the first node does not get them.
+    fn show(endpoints: &mut Endpoints, names: &[&str], (ok, failed): (u64, u64), is_alone: bool) {
+        let scenario = endpoints.scenario;
+        let all = scenario.load.mix.keys().flat_map(|id| [(*id, Some(0)), (*id, Some(1))]);
+        let count = all.filter_map(|(id, node)| match names.contains(&scenario.operation_name(id)) {
+            true if node == Some(1) => Some(((id, node), Answers::counted(ok, failed))),
+            true if is_alone => None,
+            _ => Some(((id, node), Answers::counted(99, 0))),
+        });
+        endpoints.observe(endpoints.seen.0 + 1, count.collect(), 0.0);
+    }
+
+    /// Endpoints that have learned this reference, and then had a fault.
+    fn after_fault<'a>(
+        scenario: &'a Scenario,
+        name: &str,
+        (ok, failed): (u64, u64),
+        is_alone: bool,
+    ) -> Endpoints<'a> {
+        let mut endpoints = Endpoints::new(scenario);
+        for half in [(ok / 2, failed / 2), (ok.div_ceil(2), failed.div_ceil(2))] {
+            show(&mut endpoints, &[name], half, is_alone);
+            endpoints.learn(&BTreeMap::new());
+        }
+        endpoints.begin_period();
+        endpoints.begin_recovery();
+        endpoints
+    }
+
+    #[test]
+    fn neither_another_request_nor_another_replica_hides_a_dead_one() {
+        let scenario = scenario(SERVICE);
+        let states = |names, failed| {
+            let mut endpoints = Endpoints::new(&scenario);
+            show(&mut endpoints, names, (0, failed), false);
+            let found = endpoints.conclude(Confidence::Provisional).into_iter();
+            Vec::from_iter(found.map(|one| format!("{:?} {} {:?}", one.state, one.subject, one.node)))
+        };
+        assert_eq!(states(&["order"], 9), ["Failing order Some(2)"]);
+        assert_eq!(states(&["order", "health"], 9), ["Failing health Some(2)", "Failing order Some(2)"]);
+        assert_eq!(states(&["order"], 0), ["Unknown order Some(2)"]);
+    }
+
+    #[test]
+    fn errors_are_only_a_failure_if_there_were_none_before() {
+        for (client, name, ok) in [(SERVICE, "order", 20), (STORE, "add", 0), (STORE, "add", 20)] {
+            let scenario = scenario(client);
+            let works = ["", name].map(|failing_before| {
+                let mut endpoints = after_fault(&scenario, failing_before, (ok, 20), false);
+                show(&mut endpoints, &[name], (ok, 20), false);
+                endpoints.conclude(Confidence::Provisional).is_empty()
+            });
+            assert_eq!(works, [false, true], "{name}");
+        }
+    }
+
+    #[test]
+    fn a_reference_takes_as_many_answers_as_its_tolerance_needs() {
+        for (scenario, name, half) in [(scenario(STORE), "add", 22), (built_in(), "view", 4)] {
+            let is_enough = |ok: &u64| {
+                let mut endpoints = Endpoints::new(&scenario);
+                show(&mut endpoints, &[name], (*ok, 0), true);
+                endpoints.wanted_for_reference().is_empty()
+            };
+            assert_eq!((0..99).find(is_enough), Some(half));
+            assert!(!after_fault(&scenario, "", (0, 0), false).is_demanding());
+        }
+    }
+
+    #[test]
+    fn a_system_is_warm_once_two_counts_agree() {
+        let scenario = scenario(SERVICE);
+        let mut endpoints = Endpoints::new(&scenario);
+        let is_warm = [(80, 0), (70, 10), (60, 20)].map(|answers| {
+            show(&mut endpoints, &["order"], answers, true);
+            endpoints.learn(&BTreeMap::new())
+        });
+        assert_eq!(is_warm, [false, false, true]);
+    }
+
+    #[test]
+    fn an_operation_that_may_conflict_has_to_keep_half_of_its_successes() {
+        for (scenario, name, before, now, expected) in [
+            (scenario(STORE), "add", (90, 10), (60, 40), None),
+            (scenario(STORE), "add", (90, 10), (10, 90), Some(State::Failing)),
+            (scenario(STORE), "add", (100, 100), (60, 140), None),
+            (scenario(STORE), "add", (100, 100), (10, 190), Some(State::Failing)),
+            (scenario(STORE), "add", (90, 10), (1, 0), Some(State::Unknown)),
+            (scenario(STORE), "add", (9, 0), (10, 90), Some(State::Failing)),
+            (scenario(STORE), "add", (11, 33), (50, 150), None),
+            (scenario(STORE), "add", (11, 33), (2, 198), Some(State::Failing)),
+            (built_in(), "view", (4, 3), (20, 20), None),
+            (built_in(), "view", (4, 3), (1, 99), Some(State::Failing)),
+            (built_in(), "view", (99, 0), (70, 30), None),
+            (built_in(), "view", (99, 0), (10, 90), Some(State::Failing)),
+        ] {
+            let mut endpoints = after_fault(&scenario, name, before, true);
+            show(&mut endpoints, &[name], now, true);
+            let found = endpoints.conclude(Confidence::High);
+            assert_eq!(found.first().map(|one| one.state), expected, "{name}: {before:?}, {now:?}");
+        }
+    }
 }

@@ -1,82 +1,63 @@
 //! Limits that a scenario implies.
 
+use loadgen_record::{EventKind, MemberKind};
+
 use super::*;
 
-/// The faults of a run of which all nodes were affected from `from_s` until `to_s`, one after the other.
-fn all_affected(from_s: f64, to_s: f64) -> (RunDirectory, Vec<Failover>) {
+/// A run in which this fault affects these members in some time, and nothing is answered then.
+fn affected(kind: &str, members: &[u64], from_s: f64, to_s: f64) -> RunDirectory {
     let mut run = SyntheticRun::leader_kill().run();
     run.scenario.pass.limits.clear();
-    let mut failovers = failover::analyse(&run);
-    failovers[0].nodes = vec![1, 2, 3];
-    (failovers[0].asked_s, failovers[0].healed_s) = (from_s, Some(to_s));
+    let events =
+        [(EventKind::Fault, from_s), (EventKind::Heal, to_s)].into_iter().flat_map(|(event, at_s)| {
+            members.iter().map(move |member| loadgen_record::Event {
+                detail: kind.to_owned(),
+                ..evaluation_synthetic::fault_event(event, 0, *member, at_s)
+            })
+        });
+    run.events = events.collect();
     for operation in run.history.operations.iter_mut().filter(|o| (from_s..to_s).contains(&o.due_s())) {
         operation.outcome = OutcomeKind::Unknown;
     }
-    (run, failovers)
+    run
 }
 
-fn half_answered(run: &RunDirectory, failovers: &[Failover]) -> LimitReport {
-    let reports = evaluate(run, failovers);
-    reports.into_iter().find(|r| r.implied == Some(Implied::HalfAnswered)).unwrap()
+fn implied(run: &RunDirectory, implied: Implied) -> LimitReport {
+    evaluate(run, &[]).into_iter().find(|report| report.implied == Some(implied)).unwrap()
 }
 
 #[test]
 fn service_that_was_good_before_the_healing_is_not_recovered_from_it() {
-    let run = SyntheticRun::leader_kill().run();
-    let mut failovers = failover::analyse(&run);
-    failovers[0].settle = Recover::Undecided { seen_ms: 100.0 };
-    failovers[0].again = failover::Again::NotSeen;
-    assert!(failovers[0].recover.ms().is_some());
-    let reports = evaluate(&run, &failovers);
-    let recovered = reports.iter().find(|r| r.implied == Some(Implied::Recovered)).unwrap();
-    assert!(!recovered.holds && recovered.undecided && recovered.value == Some(0.0), "{recovered:?}");
+    let mut run = affected("kill", &[1], 43.0, 44.5);
+    for operation in run.history.operations.iter_mut().filter(|o| o.due_s() > 43.0) {
+        operation.outcome = if operation.due_s() < 44.5 { OutcomeKind::Ok } else { OutcomeKind::Failed };
+    }
+    assert_eq!(outcome(&implied(&run, Implied::Recovered)), "inconclusive");
 }
 
 #[test]
-fn nobody_is_blamed_for_what_was_due_while_every_node_was_affected() {
-    let (run, mut failovers) = all_affected(10.0, 40.0);
-    let report = half_answered(&run, &failovers);
-    assert!(
-        report.holds && report.shown.contains("that waited while faults affected every node"),
-        "{report:?}"
-    );
-    // One node was left, or could be reached.
-    failovers[0].nodes.pop();
-    assert!(!half_answered(&run, &failovers).holds);
-    failovers[0].nodes.push(3);
-    failovers[0].kind = "throttle".into();
-    assert!(!half_answered(&run, &failovers).holds);
+fn nobody_is_blamed_for_what_was_due_without_a_majority() {
+    let half_answered = |run| implied(&run, Implied::HalfAnswered);
+    let report = half_answered(affected("kill", &[1, 2], 10.0, 40.0));
+    assert!(report.holds && report.shown.contains("for which faults left too few members"), "{report:?}");
+    assert_eq!(outcome(&half_answered(affected("kill", &[1], 10.0, 40.0))), "fail");
+    assert_eq!(outcome(&half_answered(affected("throttle", &[1, 2, 3], 10.0, 40.0))), "fail");
     // Of next to nothing no pass is made, and no failure if that was answered.
-    let (run, failovers) = all_affected(6.0, 44.0);
-    let report = half_answered(&run, &failovers);
-    assert!(!report.holds && report.undecided, "{report:?}");
-    let (run, failovers) = all_affected(0.0, 45.0);
-    let report = half_answered(&run, &failovers);
-    assert!(!report.holds && report.undecided, "{report:?}");
+    assert_eq!(outcome(&half_answered(affected("kill", &[1, 2, 3], 5.5, 44.0))), "inconclusive");
+    assert_eq!(outcome(&half_answered(affected("kill", &[1, 2, 3], 0.0, 45.0))), "inconclusive");
 }
 
 #[test]
 fn a_fault_after_which_nobody_asked_is_none_to_be_recovered_from() {
-    let run = SyntheticRun::leader_kill().run();
-    let mut failovers = failover::analyse(&run);
-    failovers[0].settle = Recover::Undecided { seen_ms: 100.0 };
-    failovers[0].again = failover::Again::NobodyAsked;
-    let recovered = |failovers: &[Failover]| {
-        let reports = evaluate(&run, failovers);
-        reports.into_iter().find(|r| r.implied == Some(Implied::Recovered)).unwrap()
-    };
-    let report = recovered(&failovers);
-    assert!(report.holds && report.shown.ends_with("no requests followed 1 more"), "{report:?}");
-    failovers[0].again = failover::Again::Answered;
-    assert!(recovered(&failovers).holds);
+    let mut run = affected("kill", &[1], 41.0, 42.0);
+    run.history.operations.retain(|o| o.due_s() < 40.0);
+    assert!(implied(&run, Implied::Recovered).holds);
 }
 
 #[test]
 fn an_application_need_not_answer_while_its_database_is_cut_off() {
-    let (run, mut failovers) = all_affected(10.0, 40.0);
-    failovers[0].nodes = vec![loadgen_record::MemberKind::Service.number(0)];
     for (kind, holds) in [("partition", true), ("disk_full", true), ("throttle", false)] {
-        failovers[0].kind = kind.into();
-        assert_eq!(half_answered(&run, &failovers).holds, holds, "{kind}");
+        let run = affected(kind, &[MemberKind::Service.number(0)], 10.0, 40.0);
+        assert_eq!(implied(&run, Implied::HalfAnswered).holds, holds, "{kind}");
     }
 }

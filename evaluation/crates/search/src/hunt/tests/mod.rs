@@ -103,8 +103,8 @@ fn play_with(
         let mut outcome =
             Outcome { sustained, is_fast: true, load_s: load.length().as_secs_f64(), ..Outcome::default() };
         let mut record = TrialRecord::default();
+        outcome.trials.push(record.clone());
         loop {
-            outcome.trials.push(record.clone());
             outcome.operations = (outcome.load_s * peak_rate(&load)) as u64;
             search.summary.seconds = began_s + outcome.load_s;
             system(&run.scenario(), &mut outcome);
@@ -117,10 +117,15 @@ fn play_with(
             };
             let status = Status {
                 calls: calls(&run.faults).into_iter().map(recent).collect(),
+                elapsed_s: if run.faults.is_empty() { 0.0 } else { outcome.load_s },
                 has_last_rules: tables.contains("eventually_"),
                 ..status(record.clone())
             };
             let Some(trial) = search.next_trial(&mut run, &status).unwrap() else { break };
+            if trial.is_empty() {
+                outcome.load_s += 2.0;
+                continue;
+            }
             for (index, fault) in (record.fault_numbers().end..).zip(&trial) {
                 let members = if fault.target.members().is_empty() {
                     nodes.clone()
@@ -142,6 +147,7 @@ fn play_with(
                 ..record
             };
             outcome.load_s = record.ended_s;
+            outcome.trials.push(record.clone());
         }
         search.add(&mut run, &mut outcome);
         let scenario = run.scenario();
@@ -297,19 +303,16 @@ fn a_pass_says_whether_data_was_checked() {
 }
 
 #[test]
-fn a_pass_needs_half_of_the_runs_and_of_the_types_and_every_member() {
+fn a_pass_needs_half_of_the_runs_and_a_kill_of_every_member() {
     let reason = |(_, summary): (_, Summary)| summary.verdict().1.unwrap();
     let gives_up = |run: &Scenario, outcome: &mut Outcome| {
         outcome.undecided = (!run.seed.is_multiple_of(4) && !run.faults.is_empty()).then(String::new);
     };
     assert!(reason(play(STORE, "", gives_up)).ends_with("runs were undecided"));
-    let short = reason(play(APPLICATION, "--time-limit 3s", correct));
+    let short = reason(play(APPLICATION, "--time-limit 3s --watch-crashes 0s", correct));
     assert!(short.starts_with("no fault took effect on app (n1), app (n2)"), "{short}");
-    let longer = reason(play(APPLICATION, "--time-limit 20s", correct));
-    assert!(
-        longer.starts_with("only ") && longer.contains(" types of faults took effect; raise --time-limit"),
-        "{longer}"
-    );
+    let (_, watched) = play(APPLICATION, "--time-limit 3s", correct);
+    assert!(watched.verdict().0 == Verdict::Pass && watched.success().contains(" types tried"), "{watched}");
 }
 
 #[test]

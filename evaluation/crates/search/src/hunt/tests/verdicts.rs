@@ -2,10 +2,9 @@
 
 use std::cell::Cell;
 
-use loadgen_judge::steady::{Count, may_cure};
+use loadgen_judge::service::may_cure;
 
 use super::*;
-use crate::hunt::planner::Purpose;
 
 fn wrong(outcome: &Outcome) -> Finding {
     Finding { signature: "wrong".to_owned(), trial: Some(outcome.trials.len() - 1), ..Finding::default() }
@@ -103,86 +102,54 @@ fn an_interrupted_run_counts_the_faults_that_it_survived_but_not_for_a_pass() {
 }
 
 #[test]
-fn exits_that_a_policy_excuses_get_one_control() {
+fn the_control_of_excused_exits_is_made_once_and_within_the_time_limit() {
     let (mut search, mut run) = begun();
-    let exits = loadgen_record::excused::Excused {
-        excuse: "lost_connection".to_owned(),
-        source: None,
-        subject: "app".to_owned(),
-        node: Some(1),
-        count: 30,
-        at_s: 1.0,
-        fault: Some(0),
-        detail: String::new(),
-    };
-    for _ in 0..2 {
-        search.add(
-            &mut run,
-            &mut Outcome { excused: vec![exits.clone()], load_s: 100.0, ..Outcome::default() },
-        );
-    }
-    let controls = search.planner.queue.iter().filter_map(|(purpose, _)| match purpose {
-        Purpose::ExitControl(length) => Some(length.as_secs_f64().round()),
-        _ => None,
-    });
-    assert_eq!(Vec::from_iter(controls), [10.0]);
-    assert!(search.summary.verdict().1.unwrap().contains("a control without faults"));
-
-    let slow = Finding { signature: "slow".to_owned(), is_lateness: true, ..Finding::default() };
-    let mut control = search.planner.next_run().unwrap();
-    let (_, new) =
-        search.add(&mut control, &mut Outcome { findings: vec![slow], load_s: 11.0, ..Outcome::default() });
-    assert!(new.is_empty() && search.summary.lacks_exit_control == Some(false));
-    let row = |search: &Search| search.summary.remarks().into_iter().find(|(label, _)| *label == "control");
-    assert!(row(&search).is_some_and(|(_, text)| text.starts_with("11 s") && text.ends_with("96 %")));
-
-    // All exits of a member count, whatever has excused them.
-    let slowed =
-        loadgen_record::excused::Excused { excuse: "slowed_down".to_owned(), count: 1, ..exits.clone() };
-    search.add(&mut run, &mut Outcome { excused: vec![slowed], ..Outcome::default() });
-    assert!(row(&search).is_some_and(|(_, text)| text.ends_with("97 %")));
-
-    // The control was too short for a member that exits less often.
-    let rare = loadgen_record::excused::Excused { subject: "worker".to_owned(), count: 1, ..exits };
-    search.add(&mut run, &mut Outcome { excused: vec![rare], load_s: 100.0, ..Outcome::default() });
-    assert!(row(&search).is_some_and(|(_, text)| text.ends_with(" 4 %")));
+    assert_eq!(search.exit_control(), Some(Duration::from_secs(30)));
+    let closing = |search: &Search| search.terms().closing.unwrap().as_secs();
+    let before = closing(&search);
+    search.next_trial(&mut run, &Status { control_s: Some(20.0), ..status(TrialRecord::default()) }).unwrap();
+    assert_eq!(closing(&search), before - 20);
+    search.add(&mut run, &mut Outcome { exit_control_s: Some(20.0), ..Outcome::default() });
+    assert_eq!((search.exit_control(), closing(&search)), (None, before));
 }
 
 #[test]
-fn a_fault_is_only_blamed_if_a_control_of_as_many_requests_works() {
-    let late = |text: &str, is_slowness| Finding {
-        signature: "late".to_owned(),
-        text: text.to_owned(),
-        is_lateness: true,
-        is_slowness,
-        needs_control: true,
-        ..Finding::default()
-    };
-    for (is_slowness, fails_anyway, failures, doubts) in
-        [(false, false, 1, &[][..]), (false, true, 0, &["quota"]), (true, true, 0, &[])]
-    {
-        let (mut search, run) = begun();
-        let errors = [("order".to_owned(), Count { all: 700, bad: 50 })].into();
-        let mut outcome = Outcome {
-            findings: vec![late("after the restart", is_slowness)],
-            errors,
-            load_s: 70.0,
-            ..Outcome::default()
-        };
-        assert!(search.queue_control(&run, &mut outcome, true));
-        let mut control = search.planner.next_run().unwrap();
-        assert!(matches!(control.purpose, Purpose::Control(700, _)));
-        let trials = [699, 700].map(|operations| {
-            search.next_trial(&mut control, &Status { operations, ..status(TrialRecord::default()) }).unwrap()
-        });
-        assert_eq!(trials, [Some(Vec::new()), None]);
+fn what_a_control_has_shown_to_be_usual_is_the_reference_of_later_runs() {
+    let (mut search, mut run) = begun();
+    let usual = vec![Finding { text: "order is slow".to_owned(), ..Finding::default() }];
+    let controlled = vec![("order".to_owned(), loadgen_judge::service::Answers::counted(75, 25))];
+    search.add(&mut run, &mut Outcome { usual, controlled, ..Outcome::default() });
+    assert_eq!(search.terms().controlled["order"].failed, 25);
+    assert!(search.summary.to_string().contains("order is slow. It does so without a fault too"));
+}
 
-        let mut seen = Outcome {
-            findings: Vec::from_iter(fails_anyway.then(|| late("quota", is_slowness))),
-            ..Outcome::default()
-        };
-        search.apply_control(&run, &mut outcome, Some(&mut seen));
-        let texts = Vec::from_iter(outcome.doubts.iter().map(|one| one.text.split(';').next().unwrap()));
-        assert_eq!((outcome.findings.len(), &texts[..], seen.findings.len()), (failures, doubts, 0));
-    }
+/// The members that were killed and then had 30 s without a cure, and how long the hunt took.
+fn watched(tables: &str, options: &str) -> (BTreeSet<String>, f64) {
+    let watched = std::cell::RefCell::new(BTreeSet::new());
+    let (_, summary) = play(tables, options, |run, outcome| {
+        let mut trials =
+            outcome.trials.iter().map(|trial| (trial.healed_s, &run.faults[trial.fault_numbers()]));
+        let last = trials.rfind(|(_, faults)| faults.iter().any(may_cure));
+        if let Some((_, last)) = last.filter(|(healed_s, _)| outcome.load_s - healed_s >= 30.0) {
+            let last = last.iter();
+            watched
+                .borrow_mut()
+                .extend(last.filter(|one| one.kind.name() == "kill").map(|one| one.target.to_string()));
+        }
+    });
+    assert_eq!(summary.verdict(), (Verdict::Pass, None));
+    (watched.into_inner(), summary.seconds)
+}
+
+#[test]
+fn each_program_is_watched_after_a_crash_and_only_that_goes_beyond_the_time_limit() {
+    let (members, seconds) = watched(APPLICATION, "--time-limit 10m");
+    assert!(members.is_superset(&["db", "n1", "worker"].map(str::to_owned).into()), "{members:?}");
+    assert!((540.0..660.0).contains(&seconds), "{seconds}");
+    let (members, seconds) = watched(APPLICATION, "--time-limit 20s");
+    assert!(members.len() == 3 && seconds < 22.0 + 3.0 * 40.0, "{members:?}, {seconds}");
+    let (members, seconds) = watched(APPLICATION, "--time-limit 100s --exclude kill,power_cut");
+    assert!(members.is_empty() && seconds < 110.0, "{members:?}, {seconds}");
+    let (members, _) = watched(STORE, "--time-limit 2m");
+    assert!(!members.is_empty());
 }

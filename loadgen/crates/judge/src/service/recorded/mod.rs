@@ -68,12 +68,23 @@ pub(crate) fn reference_in(
     let (kind, usual) = answers_to(control, name, (from_s, to_s)).ok_or_else(unfinished)?;
     // A quota may have run out during that time.
     let last = answers_to(control, name, (from_s.midpoint(to_s).min(to_s - DECIDING_S), to_s));
-    let is_dead = |answers: &Answers| {
-        Reference::error_rate(1.0).compare(answers, Confidence::Likely) == Service::Failing
-    };
     if usual.ok == 0 || last.is_some_and(|(_, last)| is_dead(&last)) {
-        let error = last_error(control, Some(kind));
-        return Err(format!("the load alone causes that, as when it uses up a quota: {error}"));
+        return Err(used_up(control, Some(kind)));
     }
     control.manifest.complete.then(|| Reference::of(usual, kind, &control.scenario)).ok_or_else(unfinished)
+}
+
+/// Says so if a request of a control no longer succeeds at its end.
+pub(crate) fn dead_at_end(control: &RunDirectory) -> Option<String> {
+    let end =
+        tally(control, due(control, (control.end_s() - DECIDING_S, control.end_s())), &Stalls::default());
+    end.iter().find(|(_, answers)| is_dead(answers)).map(|(kind, _)| used_up(control, *kind))
+}
+
+fn is_dead(answers: &Answers) -> bool {
+    Reference::error_rate(1.0).compare(answers, Confidence::Likely) == Service::Failing
+}
+
+fn used_up(control: &RunDirectory, kind: Option<OperationId>) -> String {
+    format!("the load alone causes that, as when it uses up a quota: {}", last_error(control, kind))
 }

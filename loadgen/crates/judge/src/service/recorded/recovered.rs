@@ -167,6 +167,22 @@ impl<'a> Comparison<'a> {
         one
     }
 
+    /// An outage in which requests waited, and that was not followed by enough load.
+    fn late_outage(&self, last: &Period) -> Option<Condition> {
+        let is_late = |one: &Operation| {
+            one.done_s() > Some(last.to_s - SEEN_S)
+                && self.in_time(*one).outcome != one.outcome
+                && !self.stalls.disturbs(one)
+        };
+        let waited = self
+            .run
+            .rows()
+            .due_between(last.to_s - COMPARED_S, last.to_s - DECIDING_S)
+            .iter()
+            .find(is_late)?;
+        Some(lacking(true, format!("an outage lasted until {:.1} s: {TOO_SOON}", waited.done_s()?), 1))
+    }
+
     /// The lacks of a period. The end that is compared is its second half, so that the system has the first half to recover.
     fn conditions(&self, period: &Period, is_last: bool) -> Vec<Condition> {
         let Self { run, stalls, .. } = *self;
@@ -267,5 +283,6 @@ pub fn recovered(run: &RunDirectory, stalls: &Stalls) -> Condition {
             &format!(", against an error rate of {} before the first fault", percent(usual.error_rate()));
     }
     let lacks = judged.into_iter().flat_map(|(place, period)| comparison.conditions(period, place == last));
+    let lacks = lacks.chain(comparison.late_outage(&periods[last]));
     Condition::worst(lacks.chain([Condition { holds: true, unseen: false, value: None, shown, samples }]))
 }

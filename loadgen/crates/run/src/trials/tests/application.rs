@@ -39,6 +39,12 @@ pub(super) struct Script {
     pub exits: bool,
     /// For how long its queue is not empty after a heal.
     pub queue: f64,
+    /// For how long after its first start it is 30 times slower, and fails every fifth request.
+    pub warm_up: f64,
+    /// A token bucket that refuses requests with or without a fault: its rate and its burst.
+    pub bucket: Option<(f64, f64)>,
+    /// When the machine stands still.
+    pub stalls: Vec<(f64, f64)>,
     /// When the machine is so busy that everything is 15 times slower.
     pub busy: std::ops::Range<f64>,
     /// After how many requests it refuses all.
@@ -56,6 +62,12 @@ pub(super) enum Bug {
     Errors { request: usize, replica: Option<usize>, share: f64, hangs: bool },
     /// A request fails until a replica is next restarted.
     StuckUntilRestart { request: usize },
+    /// So long after each kill, a request begins to fail until a replica is next restarted.
+    Late { request: usize, after_s: f64 },
+    /// A request fails for the last 30 % of each such period, s.
+    ComesAndGoes { request: usize, period_s: f64 },
+    /// Every request succeeds, but no job ends.
+    StuckJobs,
     /// All requests are refused, until none has come for a fifth of a second.
     RetryStorm,
     /// A request takes 30 times as long, and at least 150 ms.
@@ -91,6 +103,10 @@ struct State {
     /// How many faults were healed since the first kill, that included.
     heals: u32,
     was_killed: bool,
+    /// When the first kill was, and the last one unless a stop has followed it.
+    kills: [Option<Instant>; 2],
+    /// The tokens in the bucket, and when they were counted.
+    tokens: (f64, Instant),
     is_stuck: bool,
     has_crashed: bool,
     /// When a storm last refused a request, and whether it is over.
@@ -121,6 +137,8 @@ impl Application {
             fault: None,
             heals: 0,
             was_killed: false,
+            kills: [None; 2],
+            tokens: (f64::MAX, began),
             is_stuck: false,
             has_crashed: false,
             last_refusal: None,
@@ -139,7 +157,17 @@ impl Application {
         }
         let (answer, latency_s) = self.decide(request, replica);
         sleep(Duration::from_secs_f64(latency_s)).await;
+        let now_s = self.began.elapsed().as_secs_f64();
+        if let Some((_, to_s)) =
+            self.script.stalls.iter().find(|(from_s, to_s)| (*from_s..*to_s).contains(&now_s))
+        {
+            sleep(Duration::from_secs_f64(to_s - now_s)).await;
+        }
         answer
+    }
+
+    pub(super) fn ends_jobs(&self) -> bool {
+        self.state.lock().heals == 0 || !self.script.bugs.contains(&Bug::StuckJobs)
     }
 
     /// The answer, and its latency.
@@ -153,7 +181,15 @@ impl Application {
         let calm_s = state.fault.map_or(f64::MAX, |(from, to)| {
             to.elapsed().as_secs_f64() - script.back_off * (to - from).as_secs_f64()
         });
+        let is_warming = self.began.elapsed().as_secs_f64() < script.start + script.warm_up;
+        let is_limited = script.bucket.is_some_and(|(rate, burst)| {
+            let tokens = burst.min(state.tokens.0 + rate * state.tokens.1.elapsed().as_secs_f64());
+            state.tokens = (if tokens < 1.0 { tokens } else { tokens - 1.0 }, Instant::now());
+            tokens < 1.0
+        });
         let error = match () {
+            () if is_limited => Some("429 rate limit"),
+            () if is_warming && state.rng.random_ratio(1, 5) => Some("503 warming up"),
             () if age_s < script.start || calm_s < 0.0 => Some("503 not ready"),
             () if calm_s < script.breaker && calm_s.fract() < 0.5 => Some("503 circuit open"),
             () if calm_s < script.breaker + script.rate_limit && state.rng.random() => Some("429 slow down"),
@@ -168,7 +204,7 @@ impl Application {
         let has_grown = request == 0 && script.growth.is_some_and(|after| state.requests > after);
         let factor = match () {
             () if has_grown => 40.0,
-            () if is_cold => 30.0,
+            () if is_cold || is_warming => 30.0,
             () if script.busy.contains(&self.began.elapsed().as_secs_f64()) => 15.0,
             () => 1.0,
         };
@@ -185,6 +221,19 @@ impl Application {
                 }
                 Bug::StuckUntilRestart { request: own } if own == request && state.is_stuck => {
                     return (Answer::Error("500 stuck"), 0.001);
+                }
+                Bug::Late { request: own, after_s }
+                    if own == request
+                        && state.kills[1].is_some_and(|at| at.elapsed().as_secs_f64() > after_s) =>
+                {
+                    return (Answer::Error("502 expired"), 0.001);
+                }
+                Bug::ComesAndGoes { request: own, period_s }
+                    if own == request
+                        && state.kills[0]
+                            .is_some_and(|at| (at.elapsed().as_secs_f64() / period_s).fract() > 0.7) =>
+                {
+                    return (Answer::Error("500 again"), 0.001);
                 }
                 Bug::RetryStorm if !state.has_calmed => {
                     let last = state.last_refusal.replace(Instant::now());
@@ -244,6 +293,7 @@ impl NodeControl for Application {
         {
             let state = &mut *self.state.lock();
             state.is_stuck = !std::mem::replace(&mut state.was_killed, true);
+            state.kills = [state.kills[0].or(Some(Instant::now())), Some(Instant::now())];
             let others =
                 state.processes.iter_mut().zip(1..).filter(|(_, id)| *id != node && self.script.exits);
             others.for_each(|(process, _)| self.exit(process, false));
@@ -252,7 +302,10 @@ impl NodeControl for Application {
     }
 
     fn stop(&self, node: NodeId) -> DriverFuture<'_> {
-        self.state.lock().is_stuck = false;
+        {
+            let mut state = self.state.lock();
+            (state.is_stuck, state.kills[1]) = (false, None);
+        }
         self.change(node, false, |process| process.started = None)
     }
 

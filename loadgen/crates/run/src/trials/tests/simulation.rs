@@ -1,20 +1,22 @@
 //! One run of a scripted application on a simulated clock. Trials, faults, supervision, checks and the judge are the real ones.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::VecDeque,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
 };
 
-use loadgen_judge::{Finding, Observations, excuses::Hit, rules, steady::Count};
+use loadgen_judge::{excuses::Hit, rules};
 use loadgen_record::{
-    MachineMetric, MachineSample, Outcome, Reply,
+    MachineMetric, MachineSample, Manifest, Operation, Outcome, Reply,
     evidence::Evidence,
     properties::Property,
-    trials::{State, TrialRecord},
+    read::{History, RunDirectory},
+    table::{Storage, Table},
+    trials::State,
 };
-use loadgen_scenario::{Fault, OperationId, Scenario};
+use loadgen_scenario::{Fault, OperationId, OutcomeKind, Scenario};
 use loadgen_workload::generator::{
     REPORT_PERIOD,
     feedback::{Admission, Control, Feedback},
@@ -25,7 +27,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 use tokio::{
     sync::{mpsc, watch},
-    time::{Instant, interval, sleep, timeout},
+    time::{Instant, interval, sleep, sleep_until, timeout},
 };
 
 use super::application::{Answer, Application, Script};
@@ -34,25 +36,22 @@ use crate::{
     injection::{Injector, Progress, Targets, evidence::Recorder},
     pool::Tally,
     rules::{Rules, Site},
-    search::{Search, Status},
+    search::{Search, Status, Terms},
     supervision::Supervisor,
-    trials::{Steady, Trials},
+    trials::{Course, Steady, Trials},
 };
 
-/// The errors of each request.
-type Errors = BTreeMap<String, Count>;
+/// For how long a hunt watches after its last trial, which is a crash, s.
+const WATCH_S: f64 = 30.0;
+/// For how long a flow polls for a job that does not end, and for how long for any other.
+const POLLING: [Duration; 2] = [Duration::from_secs(3), Duration::from_millis(200)];
 
-pub(super) fn requests(errors: &Errors) -> u64 {
-    errors.values().map(|count| count.all).sum()
-}
-
-/// Hands out some trials, and then lets the load go on until it has sent this many requests.
-#[derive(Debug)]
-struct Plan {
-    trials: Mutex<VecDeque<Vec<Fault>>>,
-    requests: u64,
-    errors: Arc<Mutex<Errors>>,
-    tolerated: Vec<String>,
+/// A hunt that hands out some trials, and then watches.
+#[derive(Debug, Default)]
+pub(super) struct Plan {
+    pub trials: Mutex<VecDeque<Vec<Fault>>>,
+    pub tolerated: Vec<String>,
+    pub terms: Terms,
 }
 
 impl Search for Plan {
@@ -60,11 +59,12 @@ impl Search for Plan {
         true
     }
 
-    fn next_trial(&self, _: &Path, _: Status) -> Option<Vec<Fault>> {
-        self.trials
-            .lock()
-            .pop_front()
-            .or_else(|| (requests(&self.errors.lock()) < self.requests).then(Vec::new))
+    fn next_trial(&self, _: &Path, status: Status) -> Option<Vec<Fault>> {
+        self.trials.lock().pop_front().or((status.elapsed_s < status.trial.healed_s + WATCH_S).then(Vec::new))
+    }
+
+    fn terms(&self) -> Terms {
+        self.terms.clone()
     }
 
     fn tolerates(&self, property: &Property) -> bool {
@@ -77,31 +77,15 @@ impl Search for Plan {
     }
 }
 
-/// What a run has shown.
-pub(super) struct Run {
-    pub findings: Vec<Finding>,
-    pub trials: Vec<TrialRecord>,
-    pub errors: Errors,
-}
-
-impl Run {
-    pub(super) fn has_ended_steady(&self) -> bool {
-        self.trials.iter().all(|one| one.state == State::Steady)
-    }
-}
-
-/// Makes the trials of the scenario, and goes on until it has sent this many requests.
-pub(super) fn run(script: &Script, scenario: &Scenario, requests: u64, tolerated: &[String]) -> Run {
-    let (folder, errors) = (tempfile::tempdir().unwrap(), Arc::<Mutex<Errors>>::default());
-    let trials = Mutex::new(Fault::trials(&scenario.faults).map(<[Fault]>::to_vec).collect());
-    let search = Arc::new(Plan { trials, requests, errors: errors.clone(), tolerated: tolerated.to_vec() });
+/// Records a run with the trials of a hunt, or else with the faults of its scenario.
+pub(super) fn run(script: &Script, scenario: &Scenario, hunt: Option<Arc<Plan>>) -> RunDirectory {
+    let folder = tempfile::tempdir().unwrap();
     let usual = RunOptions::new(scenario.clone(), String::new(), PathBuf::new(), PathBuf::new());
-    let options = RunOptions { search: Some(search), ..usual };
-    loadgen_veil::in_simulation(scenario.seed, |_| {}, || live(script, &options, folder.path(), errors))
-        .unwrap()
+    let options = RunOptions { search: hunt.map(|hunt| hunt as _), ..usual };
+    loadgen_veil::in_simulation(scenario.seed, |_| {}, || live(script, &options, folder.path())).unwrap()
 }
 
-async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<Mutex<Errors>>) -> Run {
+async fn live(script: &Script, options: &RunOptions, folder: &Path) -> RunDirectory {
     let scenario = &options.scenario;
     let application = Application::start(script.clone(), scenario.seed);
     let site = Site {
@@ -140,59 +124,86 @@ async fn live(script: &Script, options: &RunOptions, folder: &Path, errors: Arc<
         rules: Some(&rules),
         supervisor: &supervisor,
         has_deadlines: false,
+        start,
         period: Default::default(),
     };
-    let trials = Trials {
-        options,
-        folder,
-        cluster: application.clone(),
-        injector,
-        evidence: recorder.clone(),
-        steady,
-        start,
-        set_up,
-        is_injecting: false.into(),
+    let never = watch::Sender::new(false);
+    let faults = async {
+        if !options.has_trials() {
+            let (injected, ()) = tokio::join!(
+                injector.run(&scenario.faults, scenario.seed),
+                sleep_until(start + scenario.load.length())
+            );
+            return Course { scenario: scenario.clone(), trials: Vec::new(), unsteady: Vec::new(), injected };
+        }
+        let (cluster, evidence, is_injecting) = (application.clone(), recorder.clone(), false.into());
+        Trials { options, folder, cluster, injector, evidence, steady, start, set_up, is_injecting }
+            .run()
+            .await
     };
-    let generator = Generator {
-        application,
+    let generator = Arc::new(Generator {
+        application: application.clone(),
         rules: rules.clone(),
         feedback: Feedback::default(),
-        errors: errors.clone(),
+        start,
+        recorded: Mutex::default(),
+    });
+    let loaded = async {
+        let course = tokio::select! {
+            biased;
+            course = Box::pin(faults) => course,
+            () = generator.clone().run(scenario, orders, tally) => unreachable!("the load does not end"),
+        };
+        sleep(scenario.load.timeout + POLLING[0]).await;
+        if course.trials.last().is_none_or(|last| last.state == State::Steady) {
+            rules.conclude(!course.injected.events.is_empty(), &never.subscribe()).await;
+        }
+        course
     };
-    let mut course = tokio::select! {
-        biased;
-        course = supervisor.during(Box::pin(trials.run())) => course,
-        () = Arc::new(generator).run(scenario, orders, tally) => unreachable!("the load does not end"),
-    };
+    let Course { scenario, trials, unsteady, injected } = supervisor.during(Box::pin(loaded)).await;
 
-    let (events, mut evidence) = (&mut course.injected.events, recorder.take());
+    let (mut events, mut evidence) = (injected.events, recorder.take());
     let (crashes, mut excused) = (supervisor.crashes(), supervisor.excused());
-    let interruptions = [supervisor.report(events, &mut evidence), course.injected.failures].concat();
-    let hits = Hit::all(events, &course.scenario.faults);
+    let interruptions = [supervisor.report(&mut events, &mut evidence), injected.failures].concat();
+    let hits = Hit::all(&events, &scenario.faults);
     let (properties, of_rules) = rules.finish(start).await.complete(folder, &hits, SystemTime::UNIX_EPOCH);
     excused.extend(of_rules);
-    let pressure = (0..start.elapsed().as_secs()).map(|second| {
+    let problems = crate::failures::crashes(&crashes, &interruptions);
+    let mut all = std::mem::take(&mut *generator.recorded.lock());
+    all.sort_by_key(|one| one.due_ns);
+    let (flows, operations): (Vec<_>, _) =
+        all.into_iter().partition(|one| scenario.load.flows.contains_key(&one.kind));
+    let mut manifest =
+        Manifest { complete: interruptions.is_empty(), interruptions, ..evaluation_synthetic::manifest() };
+    manifest.nodes.truncate(script.replicas as usize);
+    let history = History { operations, ..History::default() };
+    RunDirectory {
+        machine: machine(script, start.elapsed().as_secs()),
+        evidence: Evidence::new(evidence),
+        flows: Table::of(&Storage::Memory, flows).into(),
+        problems,
+        trials,
+        unsteady,
+        excused,
+        properties,
+        ..RunDirectory::from_parts(scenario, manifest, history, events, Vec::new(), None)
+    }
+}
+
+/// What the probes of a run would have measured.
+fn machine(script: &Script, seconds: u64) -> Vec<MachineSample> {
+    let pressure = (0..seconds).map(|second| {
         let (from_s, is_busy) = (second as f64, script.busy.contains(&(second as f64 + script.start)));
-        MachineSample {
-            from_s,
-            to_s: from_s + 1.0,
-            metric: MachineMetric::CpuPressurePercent,
-            value: if is_busy { 100.0 } else { 5.0 },
-        }
+        let value = if is_busy { 100.0 } else { 5.0 };
+        MachineSample { from_s, to_s: from_s + 1.0, metric: MachineMetric::CpuPressurePercent, value }
     });
-    let findings = rules::find(&Observations {
-        is_complete: interruptions.is_empty(),
-        problems: crate::failures::crashes(&crashes, &interruptions),
-        interruptions,
-        trials: &course.trials,
-        unsteady: course.unsteady,
-        properties: &properties.all,
-        excused: &excused,
-        machine: &Vec::from_iter(pressure),
-        ..Observations::new(&course.scenario, events, &Evidence::new(evidence))
+    let stalls = script.stalls.iter().map(|(from_s, to_s)| MachineSample {
+        from_s: from_s - script.start,
+        to_s: to_s - script.start,
+        metric: MachineMetric::TimerLateMs,
+        value: (to_s - from_s) * 1e3,
     });
-    let errors = errors.lock().clone();
-    Run { findings, trials: course.trials, errors }
+    pressure.chain(stalls).collect()
 }
 
 /// Sends requests with Poisson arrivals, and obeys the run like a load generator.
@@ -200,7 +211,9 @@ struct Generator {
     application: Arc<Application>,
     rules: Arc<Rules>,
     feedback: Feedback,
-    errors: Arc<Mutex<Errors>>,
+    start: Instant,
+    /// The requests and flows that have ended.
+    recorded: Mutex<Vec<Operation>>,
 }
 
 impl Generator {
@@ -218,7 +231,7 @@ impl Generator {
                 biased;
                 Some(order) = orders.recv() => self.feedback.obey(order),
                 _ = reports.tick() => self.feedback.observed().into_iter().for_each(|observed| tally.report(observed)),
-                () = tokio::time::sleep_until(due) => {
+                () = sleep_until(due) => {
                     due += Duration::from_secs_f64(-(1.0 - rng.random::<f64>()).ln() / load.stages[0].rate_to);
                     let kind = match self.feedback.admit() {
                         Admission::Send => mix.choose_weighted(&mut rng, |(_, weight)| *weight).unwrap().0,
@@ -226,14 +239,36 @@ impl Generator {
                         Admission::Skip => continue,
                     };
                     let replica = rng.random_range(0..scenario.cluster.nodes as usize);
-                    tokio::spawn(self.clone().send(kind, scenario.operation_name(kind), replica, load.timeout));
+                    let request = load.flows.get(&kind).map_or(kind, |flow| flow.steps[0]);
+                    let sent = self.clone().send(request, scenario.operation_name(request), replica, load.timeout);
+                    tokio::spawn(self.clone().arrive((request != kind).then_some(kind), sent));
                 }
             }
         }
     }
 
+    /// A flow starts a job with one request, and waits until that job ends.
+    async fn arrive(self: Arc<Self>, flow: Option<OperationId>, request: impl Future<Output = Outcome>) {
+        let (watched, began) = (flow.and_then(|flow| self.feedback.begin_flow(flow)), Instant::now());
+        let mut outcome = request.await;
+        let Some(flow) = flow else { return };
+        if outcome.kind() == OutcomeKind::Ok {
+            let ends = self.application.ends_jobs();
+            sleep(POLLING[usize::from(ends)]).await;
+            outcome = if ends { outcome } else { Outcome::Failed("the job is still queued".to_owned()) };
+        }
+        self.feedback.end(watched, &outcome, began.elapsed());
+        self.record(flow, &outcome, began);
+    }
+
     /// The requests are named `r0`, `r1` and so on.
-    async fn send(self: Arc<Self>, kind: OperationId, name: &'static str, replica: usize, limit: Duration) {
+    async fn send(
+        self: Arc<Self>,
+        kind: OperationId,
+        name: &'static str,
+        replica: usize,
+        limit: Duration,
+    ) -> Outcome {
         let (sent, began) = (self.feedback.begin((kind, Some(replica))), Instant::now());
         let outcome = match timeout(limit, self.application.answer(name[1..].parse().unwrap(), replica)).await
         {
@@ -247,8 +282,12 @@ impl Generator {
             Err(_) => Outcome::Unknown("timed out".to_owned()),
         };
         self.feedback.end(sent, &outcome, began.elapsed());
-        let mut errors = self.errors.lock();
-        let count = errors.entry(name.to_owned()).or_default();
-        *count = Count { all: count.all + 1, bad: count.bad + u64::from(!matches!(outcome, Outcome::Ok(_))) };
+        self.record(kind, &outcome, began);
+        outcome
+    }
+
+    fn record(&self, kind: OperationId, outcome: &Outcome, began: Instant) {
+        let [due_ns, done_ns] = [began, Instant::now()].map(|at| (at - self.start).as_nanos() as i64);
+        self.recorded.lock().push(Operation::new(kind, outcome.kind(), due_ns, Some(due_ns), Some(done_ns)));
     }
 }
