@@ -25,7 +25,7 @@ pub struct RuleEntry {
 pub const RULES: [RuleEntry; 10] = [
     RuleEntry {
         findings: "`wrong_answer` or `diverged`, with the check",
-        about: "No [built-in check](checks.md) finds a violation, whether or not it is [required](verdict.md#required-checks).",
+        about: "No [built-in check](checks.md) finds a violation, whether or not it is [required](scenarios.md#checks).",
         find: |run| run.violations.iter().map(checks::violation).collect(),
     },
     RuleEntry {
@@ -70,7 +70,7 @@ pub const RULES: [RuleEntry; 10] = [
     },
     RuleEntry {
         findings: "`incomplete`, `ineffective_fault`, `no_requests` or `not_injected`, with `as_planned`",
-        about: "The run has requests and goes on to its end, and every fault is injected, [takes effect](verdict.md#faults-must-take-effect) and is healed.",
+        about: "The run has requests and goes on to its end, and every fault is injected, [takes effect](run-directory.md#faults-must-take-effect) and is healed.",
         find: plan::find,
     },
 ];

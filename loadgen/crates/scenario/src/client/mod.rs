@@ -93,7 +93,7 @@ table! {
         /// which node is asked
         route: Route = named([("any", Route::Any), ("fixed", Route::Fixed), ("leader", Route::Leader)]).or("fixed");
         /// whether a client fails over to other nodes, so that it may succeed [while its node is
-        /// down](verdict.md#faults-must-take-effect)
+        /// down](run-directory.md#faults-must-take-effect)
         failover: bool = flag().or(false);
         /// [time limits](time-limits.md) outside the load
         timeouts = subtable("timeouts");

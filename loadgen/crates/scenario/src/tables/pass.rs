@@ -21,11 +21,11 @@ table! {
         implied: Vec<Implied> =
             list(choice(&Implied::ALL, Implied::name)).read(implied).or_value(Implied::ALL.into()).by_default("all")
             => Vec::from_iter(pass.implied.iter().map(|implied| implied.name()));
-        /// by how much faults may raise the error rate of a request [for good](verdict.md#as-well-as-before)
-        error_tolerance: Option<f64> = number().read(error_tolerance).optional().by_default("10 % after a trial; 50 % for a built-in system")
+        /// by how much faults may raise the error rate of a request [for good](verdict.md#service)
+        error_tolerance: Option<f64> = number().read(error_tolerance).optional().by_default("10 %; half of the successes of an operation that can conflict")
             => pass.error_tolerance;
         /// how many times slower they may leave it
-        latency_tolerance: Option<f64> = number().read(latency_tolerance).optional().by_default("10 in a hunt")
+        latency_tolerance: Option<f64> = number().read(latency_tolerance).optional().by_default("10 for named requests")
             => pass.latency_tolerance;
     }
 }
