@@ -67,14 +67,18 @@ pub fn add_control(
         copies_sources: false,
         ..options
     };
-    let fail = |why: &str| fs::write(folder.join(file::CONTROL_ERROR), why);
-    let stored = match (!is_running).then(|| execute(options, None)) {
-        None => fail(NO_COPY),
-        Some(Ok(control)) => fs::rename(control.folder, folder.join(file::CONTROL)),
-        Some(Err(Failure::Interrupted)) => fail("its control without faults was stopped"),
-        Some(Err(Failure::Unusable(error))) => {
-            fail(&format!("a control without faults could not be run: {}", console::sentence(&error)))
-        }
-    };
+    let error_file = folder.join(file::CONTROL_ERROR);
+    // The reason stays if this process is killed.
+    let why = if is_running { NO_COPY } else { "its control without faults was stopped" };
+    let stored =
+        fs::write(&error_file, why).and_then(|()| match (!is_running).then(|| execute(options, None)) {
+            None | Some(Err(Failure::Interrupted)) => Ok(()),
+            Some(Ok(control)) => fs::rename(control.folder, folder.join(file::CONTROL))
+                .and_then(|()| fs::remove_file(&error_file)),
+            Some(Err(Failure::Unusable(error))) => fs::write(
+                &error_file,
+                format!("a control without faults could not be run: {}", console::sentence(&error)),
+            ),
+        });
     stored.map_err(|error| Failure::Unusable(anyhow::Error::from(error).context("cannot store the control")))
 }

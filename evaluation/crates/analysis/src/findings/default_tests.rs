@@ -52,6 +52,17 @@ fn lasting_errors_are_only_blamed_on_a_fault_if_a_control_does_not_have_them() {
         run.control = Some(Ok(refusing(share, 6, LoadTest::default()).into()));
         assert_eq!(verdict(&run), expected, "{share}");
     }
+    run.control = Some(Ok(refusing(0.25, 0, LoadTest::default()).into()));
+    assert_eq!(verdict(&run), Verdict::Fail, "that control has inherited the damage");
     run.control = Some(Err("there is no copy".to_owned()));
     assert_eq!(verdict(&run), Verdict::Inconclusive);
+}
+
+#[test]
+fn a_ramp_before_the_fault_does_not_raise_the_tolerance() {
+    let mut run = refusing(0.25, 6, LoadTest { faults: vec![(5.0, 6.0)], ..LoadTest::default() });
+    let (stages, second) = (&mut run.scenario.load.stages, std::time::Duration::from_secs(1));
+    stages[0].length -= second;
+    stages.insert(0, loadgen_scenario::Stage { length: second, rate_from: 1.0, ..stages[0] });
+    assert_eq!(verdict(&run), Verdict::Fail);
 }

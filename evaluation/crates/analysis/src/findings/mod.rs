@@ -6,7 +6,7 @@ mod silences;
 
 use crate::check::CheckReport;
 pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant, rules::checks::violation};
-use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, rules};
+use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, control, rules};
 use loadgen_record::{
     Manifest,
     problems::{NodeProblem, Symptom},
@@ -81,9 +81,8 @@ pub fn find(
         limits,
         unasked_limits: limits::unasked(run, failovers, limits),
         leaks: leaks.collect(),
-        control: run.control.as_ref().map(|control| match control {
-            Ok(control) => Ok((&**control, find(control, &[], &crate::check::run_all(control), &[]))),
-            Err(why) => Err(&**why),
+        control: control::of(run).map(|made| {
+            made.map(|control| (control, find(control, &[], &crate::check::run_all(control), &[])))
         }),
     })
 }

@@ -477,7 +477,10 @@ impl Planner {
         });
         self.charge(run, last.unwrap_or_default());
         let scenario = run.scenario();
-        run.watch.iter().for_each(|watch| self.watches.give_back(watch));
+        if run.purpose == Purpose::Watch && run.faults.is_empty() && run.watch.is_none() {
+            run.watch = self.watches.begin(&self.known, usize::MAX);
+        }
+        run.watch.iter().for_each(|watch| self.watches.cut_short(watch.clone()));
         match run.purpose {
             Purpose::Isolation => return self.isolates = outcome.is_some_and(Outcome::is_clean),
             Purpose::Strategy(index) => {
@@ -488,8 +491,6 @@ impl Planner {
                 outcome.inspect(|outcome| account.strategy.hear(&News::Ended(outcome), &self.known));
             }
             Purpose::IsolationAgain => return,
-            // A system that does not work would have it planned again and again.
-            Purpose::Watch if run.faults.is_empty() => _ = self.watches.begin(&self.known, usize::MAX),
             Purpose::Search | Purpose::Retry(_) | Purpose::Repeat | Purpose::Watch => {}
         }
         let decided = outcome.filter(|outcome| outcome.undecided.is_none());

@@ -79,7 +79,7 @@ pub(crate) fn copy_run(folder: &Path) -> Result<PathBuf> {
                 fs::copy(entry.path(), to)?;
             } else if kind.is_dir() && depth > 0 {
                 fs::create_dir(&to)?;
-                copy(&entry.path(), &to, depth - 1)?;
+                copy(&entry.path(), &to, depth - u32::from(entry.file_name() != file::CONTROL))?;
             }
         }
         Ok(())

@@ -229,6 +229,10 @@ impl Search {
         run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
         planner.learn(run, Some(outcome));
         planner.queue_watch(left);
+        let why = "its run ended too soon, twice";
+        summary
+            .not_tried
+            .extend(planner.watches.missed.iter().map(|one| (format!("the watch of {one}"), why.to_owned())));
         if run.purpose.is_isolation() {
             return (self.add_isolation(run, outcome), Vec::new());
         }

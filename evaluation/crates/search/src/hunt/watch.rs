@@ -49,6 +49,10 @@ fn could_cure(known: &Knowledge, one: &Member, other: &Member) -> bool {
 pub(crate) struct Watches {
     /// The members whose watch has begun.
     begun: BTreeSet<Member>,
+    /// Those whose watch has once been cut short.
+    cut_short: BTreeSet<Member>,
+    /// Those whose second try was, too.
+    pub(crate) missed: BTreeSet<Member>,
 }
 
 impl Watches {
@@ -90,17 +94,28 @@ impl Watches {
         let mut members = self.open(known).into_iter().next()?;
         members.truncate(most);
         self.begun.extend(members.iter().cloned());
-        Some(Watch { members, watched_s: None })
+        Some(Watch { crashed: Vec::new(), members, watched_s: None })
     }
 
-    /// Leaves the members whose turn has not come to a later watch.
-    pub(crate) fn give_back(&mut self, watch: &Watch) {
-        self.begun.retain(|member| !watch.members.contains(member));
+    /// Takes note of a watch whose run has ended too soon. Its members get one more.
+    pub(crate) fn cut_short(&mut self, Watch { crashed, members, .. }: Watch) {
+        // If none has crashed, the system may not work at all.
+        let (tried, waiting) = if crashed.is_empty() { (members, crashed) } else { (crashed, members) };
+        self.begun.retain(|member| !waiting.contains(member));
+        for member in tried {
+            if self.cut_short.insert(member.clone()) {
+                self.begun.remove(&member);
+            } else {
+                self.missed.insert(member);
+            }
+        }
     }
 }
 
 /// A watch in progress.
+#[derive(Clone)]
 pub(crate) struct Watch {
+    crashed: Vec<Member>,
     /// Those that are still to crash.
     members: Vec<Member>,
     /// Once all have, when the last one was healed, and until when the system has worked since, s.
@@ -111,7 +126,8 @@ impl Watch {
     /// The next crash, if one is left.
     pub(crate) fn next_crash(&mut self, context: &mut Context) -> Option<Vec<Fault>> {
         let kind = crash(context.known)?;
-        let trial = vec![context.fault(kind, &self.members.pop()?, 0.5..1.0)];
+        self.crashed.push(self.members.pop()?);
+        let trial = vec![context.fault(kind, self.crashed.last()?, 0.5..1.0)];
         if context.allows(&trial) { Some(trial) } else { self.next_crash(context) }
     }
 

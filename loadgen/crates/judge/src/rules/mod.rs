@@ -92,7 +92,11 @@ pub fn find(run: &Observations) -> Vec<Finding> {
     control::apply(run, &mut findings);
     // Trials that a usual failure has cut short prove nothing.
     if findings.is_empty() {
-        findings.extend(plan::not_injected(run, usize::MAX));
+        let why = "; the trials ended at errors or a latency that a control without faults has too, so raise pass.error_tolerance \
+                   or pass.latency_tolerance";
+        findings.extend(
+            plan::not_injected(run, usize::MAX).map(|one| Finding { text: one.text.clone() + why, ..one }),
+        );
     }
     // A crash explains why the run is not complete.
     if findings.iter().any(|finding| finding.kind == Kind::Crash && finding.is_failure()) {

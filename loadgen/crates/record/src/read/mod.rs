@@ -199,7 +199,7 @@ impl RunDirectory {
     /// # Errors
     /// When `path` is no run directory, or one of its files is damaged.
     pub fn open(path: &Path) -> Result<Self, RunDirectoryError> {
-        Self::open_keeping(path, |_, _| Keep::Everything)
+        Self::open_keeping(path, |_, _| Keep::Everything)?.with_control(path)
     }
 
     /// The same, but without what an evaluation does not need. The operations of a long run without history checks are in
@@ -208,6 +208,21 @@ impl RunDirectory {
     /// # Errors
     /// As for [`Self::open`].
     pub fn open_lean(path: &Path) -> Result<Self, RunDirectoryError> {
+        Self::open_lean_alone(path)?.with_control(path)
+    }
+
+    fn with_control(mut self, path: &Path) -> Result<Self, RunDirectoryError> {
+        let folder = path.join(file::CONTROL);
+        self.control = if is_there(&folder) {
+            let control = Self::open_lean_alone(&folder).map(Arc::new);
+            Some(control.map_err(|error| format!("its control without faults cannot be read: {error}")))
+        } else {
+            if_present(&path.join(file::CONTROL_ERROR), |path| untrusted::read_text(path, 1 << 20))?.map(Err)
+        };
+        Ok(self)
+    }
+
+    fn open_lean_alone(path: &Path) -> Result<Self, RunDirectoryError> {
         Self::open_keeping(path, |scenario, manifest| match scenario.checks_history() {
             true => Keep::Everything,
             false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
@@ -227,7 +242,7 @@ impl RunDirectory {
     /// # Errors
     /// As for [`Self::open`].
     pub fn open_as_long(path: &Path) -> Result<Self, RunDirectoryError> {
-        Self::open_keeping(path, |_, _| Keep::Operations(Storage::Disk(path.to_owned())))
+        Self::open_keeping(path, |_, _| Keep::Operations(Storage::Disk(path.to_owned())))?.with_control(path)
     }
 
     fn open_keeping(
@@ -257,10 +272,6 @@ impl RunDirectory {
         run.exits = exits::read(path, &run, |log, _| exits::recorded(path, log));
         run.original = OriginalSummary::read(path, &run.manifest);
         migrate::migrate(path, &mut run);
-        // A control has no faults, and so no control of its own.
-        if !run.scenario.faults.is_empty() || !run.trials.is_empty() {
-            run.control = read_control(path)?;
-        }
         Ok(run)
     }
 
@@ -485,15 +496,6 @@ impl RunDirectory {
         ids.dedup();
         ids
     }
-}
-
-fn read_control(run: &Path) -> Result<Option<Result<Arc<RunDirectory>, String>>, RunDirectoryError> {
-    let folder = run.join(file::CONTROL);
-    // A link could lead back to the run.
-    if folder.symlink_metadata().is_ok_and(|found| found.is_dir()) {
-        return Ok(Some(Ok(RunDirectory::open_lean(&folder)?.into())));
-    }
-    Ok(if_present(&run.join(file::CONTROL_ERROR), |path| untrusted::read_text(path, 1 << 20))?.map(Err))
 }
 
 fn kept(run: &Path) -> Vec<String> {

@@ -21,6 +21,9 @@ use crate::hunt::{
 /// The load between the steady state and the next fault, so that work is in progress, s.
 const LEAD_IN: Range<f64> = 0.5..1.0;
 
+/// A run that has started gets a trial of up to this length, however little time is left.
+const FIRST_TRIAL: Duration = Duration::from_secs(15);
+
 /// What a hunt knows of its system.
 pub(crate) struct Knowledge {
     /// The user's scenario, without faults.
@@ -83,7 +86,7 @@ impl Knowledge {
 
     /// With less time left, no further run is worth its start.
     pub(crate) fn last_start(&self) -> Duration {
-        8 * self.election()
+        (8 * self.election()).max(FIRST_TRIAL.min(self.settings.time_limit / 10))
     }
 
     /// The members that can take a fault. Those on which others tend to depend come first.
@@ -132,9 +135,8 @@ impl Context<'_> {
             (!settings.one_node || has_one_target(trial))
                 && !self.avoided.iter().any(|known| known.covers(trial))
         };
-        // A run that has started gets a trial.
-        let is_in_time =
-            self.earlier.is_empty() || trial::length(faults) <= self.left + settings.time_limit / 20;
+        let least = if self.earlier.is_empty() { FIRST_TRIAL } else { Duration::ZERO };
+        let is_in_time = trial::length(faults) <= least.max(self.left + settings.time_limit / 20);
         !faults.is_empty()
             && is_in_time
             && !(self.is_watching && faults.iter().any(may_cure))

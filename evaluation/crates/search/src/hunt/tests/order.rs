@@ -165,7 +165,8 @@ fn the_order_does_not_depend_on_the_time_limit_while_there_is_time() {
 #[test]
 fn every_service_gets_its_share_of_the_timed_faults() {
     let mut counts = BTreeMap::<String, u32>::new();
-    for (_, fault) in USUAL.hunt("10m --watch-crashes 0s").iter().filter(|(_, fault)| !trial::is_aimed(fault)) {
+    for (_, fault) in USUAL.hunt("10m --watch-crashes 0s").iter().filter(|(_, fault)| !trial::is_aimed(fault))
+    {
         *counts.entry(fault.target.to_string()).or_default() += 1;
     }
     let (least, all) = (counts.values().min().unwrap(), counts.values().sum::<u32>());

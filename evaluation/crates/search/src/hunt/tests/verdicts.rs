@@ -153,3 +153,23 @@ fn each_program_is_watched_after_a_crash_and_only_that_goes_beyond_the_time_limi
     let (members, _) = watched(STORE, "--time-limit 2m");
     assert!(!members.is_empty());
 }
+
+#[test]
+fn a_watch_that_is_cut_short_is_made_once_more() {
+    let tables = format!("{APPLICATION}\nhunt.accept = [{{ signature = 'wrong', reason = 'known' }}]");
+    for (times, is_missed) in [(1, false), (2, true)] {
+        let left = Cell::new(times);
+        let (_, summary) = play(&tables, "--time-limit 1s --only kill", |run, outcome| {
+            let is_late = outcome.trials.last().is_some_and(|last| outcome.load_s > last.healed_s + 10.0);
+            let is_of_db = run.faults.last().is_some_and(|last| last.target.to_string() == "db");
+            if is_late && is_of_db && left.replace(left.get() - 1) > 0 {
+                outcome.findings.push(wrong(outcome));
+            }
+        });
+        assert!(
+            left.get() <= 0 && summary.not_tried.contains_key("the watch of db") == is_missed,
+            "{summary}"
+        );
+        assert_eq!(left.get() < 0, !is_missed, "the second watch went on");
+    }
+}

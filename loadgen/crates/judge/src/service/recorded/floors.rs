@@ -1,11 +1,11 @@
 //! The implied limits whose reference is a fixed error rate. Each holds for all requests together and for each kind, so that
 //! what still works does not hide what does not.
 
-use loadgen_record::{Operation, limit::Stalls, quantity::counted, read::RunDirectory};
+use loadgen_record::{limit::Stalls, quantity::counted, read::RunDirectory};
 use loadgen_scenario::{Metric, OperationId, OutcomeKind, Scenario};
 
 use super::{
-    due,
+    due, ended_by,
     periods::{self, Health},
     tally,
 };
@@ -66,18 +66,19 @@ pub fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Condition {
 /// At least half of each request and flow succeeded after the warm-up, while a majority and all other members were up.
 pub fn half_answered(run: &RunDirectory, stalls: &Stalls) -> Condition {
     let (phases, periods, load) = (run.phases(), periods::of(run), &run.scenario.load);
-    let measured = |span_s| due(run, span_s).filter(|one| !phases.is_warmup(one.due_s()));
+    let measured =
+        |span_s, until_s| ended_by(run, span_s, until_s).filter(|one| !phases.is_warmup(one.due_s()));
     let up = periods.iter().enumerate().filter(|(_, period)| period.health != Health::Down);
     let owed = up.flat_map(|(place, period)| {
         let next_down = periods[place..].windows(2).find(|pair| pair[1].health == Health::Down);
-        let until_s = next_down.map_or(f64::INFINITY, |pair| pair[0].to_s);
-        let is_owed = move |one: &Operation| {
-            one.outcome == OutcomeKind::Ok || one.done_s().unwrap_or(one.due_s()) < until_s
-        };
-        measured((period.from_s, period.to_s)).filter(is_owed)
+        measured((period.from_s, period.to_s), next_down.map_or(f64::INFINITY, |pair| pair[0].to_s))
     });
     let owed = tally(run, owed, stalls);
-    let whole = if periods.len() > 1 { &tally(run, measured((0.0, run.end_s())), stalls) } else { &owed };
+    let whole = if periods.len() > 1 {
+        &tally(run, measured((0.0, run.end_s()), f64::INFINITY), stalls)
+    } else {
+        &owed
+    };
     let (main, none) = (load.main_operations(), Answers::default());
     let conditions = whole.iter().filter_map(|(&kind, all)| {
         let (answers, is_few) = (owed.get(&kind).unwrap_or(&none), kind.is_some() && all.all() < MIN_OFFERED);
@@ -142,21 +143,29 @@ fn within_capacity_s(run: &RunDirectory) -> f64 {
     run.phases().end_s() - if is_sweep { 0.75 * seconds(0.0) } else { 0.0 }
 }
 
-/// The error rate of the requests without a limit on errors is not clearly above 1 %.
+/// The error rate of the requests without a limit on errors is not clearly above 1 %. A flow may have that for each of its steps.
 pub fn few_errors(run: &RunDirectory, stalls: &Stalls) -> Condition {
-    let until_s = within_capacity_s(run);
-    let mut all = Answers::default();
-    for (kind, answers) in tally(run, run.rows_after_warmup().take_while(|one| one.due_s() < until_s), stalls)
-    {
-        if kind.is_some() && !has_limit_on_errors(&run.scenario, kind) {
-            all.extend(&answers);
+    let (phases, scenario) = (run.phases(), &run.scenario);
+    let measured = due(run, (0.0, within_capacity_s(run))).filter(|one| !phases.is_warmup(one.due_s()));
+    let condition = |answers: &Answers, limit: f64, name: String| Condition {
+        holds: Reference::error_rate(limit.min(0.5)).compare(answers, Confidence::Provisional)
+            != Service::Failing,
+        unseen: false,
+        value: Some(success_rate(answers)),
+        shown: format!("{} of {}{name}", answers.failed, answers.all()),
+        samples: answers.all(),
+    };
+    let (mut all, mut of_flows) = (Answers::default(), Vec::new());
+    for (kind, answers) in tally(run, measured, stalls) {
+        let Some(kind) = kind.filter(|kind| !has_limit_on_errors(scenario, Some(*kind))) else { continue };
+        match scenario.load.flows.get(&kind) {
+            Some(flow) if flow.steps.iter().any(|step| has_limit_on_errors(scenario, Some(*step))) => {}
+            Some(flow) => {
+                let name = format!(" for {}", scenario.operation_name(kind));
+                of_flows.push(condition(&answers, FEW_ERRORS * flow.steps.len() as f64, name));
+            }
+            None => all.extend(&answers),
         }
     }
-    Condition {
-        holds: Reference::error_rate(FEW_ERRORS).compare(&all, Confidence::Provisional) != Service::Failing,
-        unseen: false,
-        value: Some(success_rate(&all)),
-        shown: format!("{} of {}", all.failed, all.all()),
-        samples: all.all(),
-    }
+    Condition::worst([condition(&all, FEW_ERRORS, String::new())].into_iter().chain(of_flows))
 }

@@ -20,10 +20,19 @@ use crate::excuses::DECIDING_S;
 type Tally = BTreeMap<Option<OperationId>, Answers>;
 
 /// The requests and flows that were due in some time. A flow that found no user counts as its first step.
-fn due(run: &RunDirectory, (from_s, to_s): (f64, f64)) -> impl Iterator<Item = Operation> {
-    let flows = run.flows.rows().due_between(from_s, to_s).iter();
-    let flows = flows.filter(|flow| flow.outcome != OutcomeKind::Shed && !is_cut_off(flow));
-    run.rows().due_between(from_s, to_s).iter().chain(flows)
+fn due(run: &RunDirectory, span_s: (f64, f64)) -> impl Iterator<Item = Operation> {
+    ended_by(run, span_s, f64::INFINITY)
+}
+
+/// Those of them that had ended by some moment, at which a fault may have met the others.
+fn ended_by(run: &RunDirectory, (from_s, to_s): (f64, f64), until_s: f64) -> impl Iterator<Item = Operation> {
+    let has_ended = move |one: &Operation| one.done_s().unwrap_or(one.due_s()) < until_s;
+    // The latency of a flow leaves out the time in which its user thinks.
+    let mut on_clock = run.flow_durations.rows().due_between(from_s, to_s).iter();
+    let flows = run.flows.rows().due_between(from_s, to_s).iter().filter(move |flow| {
+        has_ended(&on_clock.next().unwrap_or(*flow)) && flow.outcome != OutcomeKind::Shed && !is_cut_off(flow)
+    });
+    run.rows().due_between(from_s, to_s).iter().filter(has_ended).chain(flows)
 }
 
 /// Counts operations, without the failures and latencies that `stalls` have disturbed.
@@ -72,6 +81,17 @@ pub(crate) fn reference_in(
         return Err(used_up(control, Some(kind)));
     }
     control.manifest.complete.then(|| Reference::of(usual, kind, &control.scenario)).ok_or_else(unfinished)
+}
+
+/// Whether a control was worse than its run even before the first fault, so that it has inherited some state.
+pub(crate) fn has_inherited(control: &RunDirectory, run: &RunDirectory) -> bool {
+    let first_s = periods::of(run)[0].to_s;
+    let [own, others] =
+        [run, control].map(|one| tally(one, ended_by(one, (0.0, first_s), first_s), &Stalls::default()));
+    own.into_iter().any(|(kind, usual)| {
+        let Some((kind, now)) = kind.zip(others.get(&kind)).filter(|_| usual.ok > 0) else { return false };
+        Reference::of(usual, kind, &run.scenario).compare(now, Confidence::Likely) == Service::Failing
+    })
 }
 
 /// Says so if a request of a control no longer succeeds at its end.

@@ -11,11 +11,12 @@ use loadgen_record::{
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{
-    Tally, due, last_error,
+    Tally, ended_by, last_error,
     periods::{self, Health, Period},
     reference_in, tally,
 };
 use crate::{
+    control,
     excuses::DECIDING_S,
     limits::Condition,
     service::{Answers, Confidence, Reference, SLOWDOWN, Service, recovery::Recovery},
@@ -27,10 +28,12 @@ const COMPARED_S: f64 = 30.0;
 const SLOT_S: f64 = 0.25;
 /// A recovery has to be seen for this long, s.
 const SEEN_S: f64 = 1.0;
+/// A rate that is higher by up to this factor counts as the same.
+const ALIKE: f64 = 1.25;
 /// Fewer failures do not show that a request never succeeds again.
 const MIN_UNANSWERED: u64 = 5;
 
-const TOO_SOON: &str = "the load ended or the next fault came before recovery could be seen";
+const TOO_SOON: &str = "the load ended before recovery could be seen";
 
 /// The answers to one kind of request in a period.
 struct Seen {
@@ -110,7 +113,8 @@ struct Comparison<'a> {
     kinds: Vec<OperationId>,
     /// The answers in the warm period before the first fault.
     warm: Tally,
-    /// The lowest rate then.
+    control: Option<Result<&'a RunDirectory, &'a str>>,
+    /// The lowest rate before the first fault.
     warm_rate: f64,
     /// When the run healed what was left after the load, s.
     last_heal_s: f64,
@@ -119,17 +123,20 @@ struct Comparison<'a> {
 impl<'a> Comparison<'a> {
     fn new(run: &'a RunDirectory, stalls: &'a Stalls, periods: &[Period]) -> Self {
         let first_s = if periods.len() > 1 { periods[0].to_s } else { 0.0 };
-        let warmups = run.phases().warmups().into_iter().map(|(_, to_s)| to_s);
-        let from_s = warmups
-            .filter(|to_s| first_s - to_s >= DECIDING_S)
-            .fold((first_s - COMPARED_S).max(0.0), f64::max);
-        let has_ended = |one: &Operation| one.done_s().is_some_and(|done_s| done_s <= first_s);
+        let phases = run.phases();
+        let warmups = phases.warmups().into_iter().map(|(_, to_s)| to_s);
+        // It leaves out an earlier, lower rate too.
+        let alike =
+            phases.alike(first_s).into_iter().map(|(from_s, _)| from_s).find(|from_s| *from_s <= first_s);
+        let starts = warmups.chain(alike).filter(|from_s| first_s - from_s >= DECIDING_S);
+        let from_s = starts.fold((first_s - COMPARED_S).max(0.0), f64::max);
         let heals = run.events.iter().filter(|event| event.event == EventKind::Heal);
         Self {
             run,
             stalls,
             kinds: run.totals().kinds.into_iter().chain(run.scenario.load.flows.keys().copied()).collect(),
-            warm: tally(run, due(run, (from_s, first_s)).filter(has_ended), &Stalls::default()),
+            warm: tally(run, ended_by(run, (from_s, first_s), first_s), &Stalls::default()),
+            control: control::of(run),
             warm_rate: rate_at(run, from_s).min(rate_at(run, first_s)),
             last_heal_s: heals
                 .map(|heal| heal.invoked_s)
@@ -141,7 +148,8 @@ impl<'a> Comparison<'a> {
     fn reference(&self, kind: Option<OperationId>, period: &Period) -> Reference {
         let Self { run, warm, .. } = self;
         // A higher rate may overload on purpose.
-        let is_alike = period.health == Health::Whole && rate_at(run, period.to_s - SLOT_S) <= self.warm_rate;
+        let is_alike =
+            period.health == Health::Whole && rate_at(run, period.to_s - SLOT_S) <= ALIKE * self.warm_rate;
         let usual = warm.get(&kind).filter(|usual| usual.ok > 0 && (is_alike || self.is_strict()));
         match usual.zip(kind) {
             Some((usual, kind)) => Reference::of(usual.clone(), kind, &run.scenario),
@@ -194,8 +202,8 @@ impl<'a> Comparison<'a> {
         let (phases, main) = (run.phases(), run.scenario.load.main_operations());
         let answers = |span_s| {
             // The next fault may have failed what was still in flight.
-            let is_own = |one: &Operation| is_last || one.done_s().unwrap_or(one.due_s()) < period.to_s;
-            let own = due(run, span_s).filter(|one| is_own(one) && !phases.is_warmup(one.due_s()));
+            let until_s = if is_last { f64::INFINITY } else { period.to_s };
+            let own = ended_by(run, span_s, until_s).filter(|one| !phases.is_warmup(one.due_s()));
             tally(run, own.map(|one| self.in_time(one)), stalls)
         };
         let from_s = |slots: usize| period.to_s - SLOT_S * slots as f64;
@@ -222,9 +230,11 @@ impl<'a> Comparison<'a> {
             let is_strict = is_last && is_main && kind.is_some() && self.is_strict();
             let mut reference = self.reference(kind, period);
             let mut lack = seen.lack(&reference, is_strict)?;
+            let too_soon =
+                if is_last { TOO_SOON } else { "the next fault came before recovery could be seen" };
             let mut doubt =
-                (period.health == Health::Down || !(is_last || has_owed)).then(|| TOO_SOON.to_owned());
-            match &run.control {
+                (period.health == Health::Down || !(is_last || has_owed)).then(|| too_soon.to_owned());
+            match self.control {
                 Some(Ok(control)) if kind.is_some() => {
                     match reference_in(control, name, (from_s(count), period.to_s)) {
                         Ok(controlled) if period.health == Health::Whole => {
@@ -237,7 +247,7 @@ impl<'a> Comparison<'a> {
                 }
                 // Each kind has its own reference there.
                 Some(Ok(_)) => lack.is_proven = false,
-                Some(Err(why)) => doubt = Some(why.clone()),
+                Some(Err(why)) => doubt = Some(why.to_owned()),
                 None => {}
             }
             // The last one of a rare request may well have fallen into a fault.
