@@ -46,8 +46,10 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
     assert_eq!(files_with(&run.folder, "hush"), [""; 0]);
 
     let mut report = std::process::Command::new(env!("CARGO_BIN_EXE_evaluation"));
-    let text = String::from_utf8(report.arg("report").arg(&run.folder).output().unwrap().stdout).unwrap();
-    let table = Vec::from_iter(text.split("\n\n").nth(2).unwrap().lines());
+    // Without -v, the notes about a busy machine leave no room for all rows.
+    let text =
+        String::from_utf8(report.args(["report", "-v"]).arg(&run.folder).output().unwrap().stdout).unwrap();
+    let table = Vec::from_iter(text.split("\n\n").find(|part| part.contains(" not ok ")).unwrap().lines());
     let names = Vec::from_iter(table.iter().skip(1).filter_map(|line| line.split_whitespace().next()));
     assert_eq!(names, ["visit", "page", "item", "away", "broken", "wrong"], "{text}");
     assert_eq!(table[1].find("failed == 0: met"), Some(table[0].find("limits").unwrap()), "{text}");

@@ -12,6 +12,8 @@ host, port, data, queue, defect = sys.argv[1:]
 marker = Path(data, "started")
 is_restart = marker.exists()
 marker.touch()
+if not is_restart:
+    Path(queue).write_text("0\n")
 orders = itertools.count(1)
 
 

@@ -91,7 +91,6 @@ pub fn length(run: &RunDirectory, findings: &[&Finding], exits_s: Option<f64>) -
 /// Turns the scenario of a run into that of its control.
 pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Scenario {
     (scenario.faults, scenario.chaos, scenario.pass.limits, scenario.pass.implied) = Default::default();
-    scenario.cluster.skip_prepare();
     let load = &mut scenario.load;
     load.stages.clone_from(&run.scenario.load.stages);
     load.end_after(Duration::from_secs(length_s.ceil().max(1.0) as u64));

@@ -55,6 +55,8 @@ pub struct Terms {
     pub warm_up: Duration,
     /// The answers of controls to the requests that change with the age of the system, by name.
     pub controlled: BTreeMap<String, Answers>,
+    /// Whether other runs use what `node.prepare` has made, so that a control must not make it again.
+    pub is_prepared: bool,
     /// For how long the run may gather answers after its last trial; `None` for as long as it takes.
     pub closing: Option<Duration>,
 }

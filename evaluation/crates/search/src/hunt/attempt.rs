@@ -164,7 +164,7 @@ impl Parent {
     /// Makes the control of a run of the search, if its verdict depends on one. Returns its length, s.
     fn control(
         &self,
-        options: RunOptions,
+        mut options: RunOptions,
         run: &RunDirectory,
         folder: &Path,
         assessment: &Assessment,
@@ -184,6 +184,9 @@ impl Parent {
         };
         let first = new.iter().find(|one| control::applies_to(one, &run.scenario));
         self.send(&Message::Control(first.map(|one| one.title().to_owned())))?;
+        if self.terms.lock().is_prepared {
+            options.scenario.cluster.skip_prepare();
+        }
         match add_control(options, run, folder, length_s) {
             Err(Failure::Unusable(error)) => Err(HuntError::Run(error.into())),
             Ok(()) | Err(Failure::Interrupted) => Ok(Some(length_s)),

@@ -159,7 +159,8 @@ impl Chooser for Trials<'_, '_> {
     }
 
     fn terms(&self) -> Terms {
-        self.hunt.borrow().search.terms()
+        let hunt = self.hunt.borrow();
+        Terms { is_prepared: hunt.pool.is_prepared.get(), ..hunt.search.terms() }
     }
 
     fn exit_control(&self) -> Option<Duration> {

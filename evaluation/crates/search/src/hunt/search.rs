@@ -106,7 +106,7 @@ impl Search {
             Duration::ZERO
         };
         let closing = self.left().saturating_sub(self.reserved) + settings.time_limit / 20;
-        Terms { warm_up, controlled: self.controlled.clone(), closing: Some(closing) }
+        Terms { warm_up, controlled: self.controlled.clone(), closing: Some(closing), is_prepared: false }
     }
 
     fn choose_faults(&mut self, knows_members: bool) -> Result<()> {

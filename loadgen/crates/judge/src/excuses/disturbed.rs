@@ -50,15 +50,18 @@ pub(super) fn delayed(
         rest.holds || (!judged.undecided && (rest.undecided || (rest.samples == 0 && judged.samples > 0)))
     };
     let rest = (!stalls.is_empty() && !limit.excludes_stalls && judged.samples > 0).then(without_stalls);
+    let pause_ms = stalls.longest_pause_ms();
+    let late = format!("the load generator was up to {} late itself", time(pause_ms));
     if let Some(LimitReport { shown, .. }) = rest.filter(vanishes) {
         let stalled = time(stalls.excluded_s() * 1e3);
+        let also = if pause_ms > LATEST_MS { format!("; {late}") } else { String::new() };
         return Some(format!(
-            ", but only while the machine stalled: {shown} without {stalled} of machine stalls"
+            ", but only while the machine stalled: {shown} without {stalled} of machine stalls{also}"
         ));
     }
-    let (rest, pause_ms) = (without_delays(), stalls.longest_pause_ms());
+    let rest = without_delays();
     if pause_ms > if judged.undecided { LATEST_MS } else { 0.0 } && vanishes(&rest) {
-        return Some(format!(", but the load generator was up to {} late itself", time(pause_ms)));
+        return Some(format!(", but {late}"));
     }
     // Competition slows all requests down a little, so none can be left out.
     let (Metric::Latency { quantile }, Some(value_ms)) = (limit.metric, rest.value) else { return None };

@@ -99,7 +99,7 @@ pub fn half_answered(run: &RunDirectory, stalls: &Stalls) -> Condition {
         }
         Some(Condition {
             holds: (service <= Service::TooFew || !is_judged) && all.ok > 0 && all.error_rate() <= MAX_ERRORS,
-            unseen: service != Service::Failing || !is_judged,
+            unseen: service < Service::Suspect || !is_judged,
             value: Some(success_rate(answers)),
             shown,
             samples: answers.all(),
