@@ -49,7 +49,8 @@ fn a_request_that_is_broken_does_not_arrive() {
     let faults = ["reset_call@0s", "lose_call@0s+300ms", "reject_call@0s", "reject_call@0s,status=429"];
     let mut options = Vec::from(faults.map(|fault| trial(&format!("{fault},before_call={CALL}"))));
     // The caller is still sending when it is refused.
-    options.push("--set=vars.size=100000".to_owned());
+    // At the usual rate, bodies of that size take half a core, which a busy machine does not have.
+    options.extend(["--set=vars.size=100000", "--rate=8"].map(str::to_owned));
     project.run(&Vec::from_iter(options.iter().map(String::as_str))).exits(0);
     assert_eq!(failures(&project), ["error", "error", "503", "429"]);
 }

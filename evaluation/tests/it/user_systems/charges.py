@@ -54,4 +54,6 @@ class Handler(BaseHTTPRequestHandler):
 
 
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+# A full backlog drops connections, which are only tried again after seconds.
+ThreadingHTTPServer.request_queue_size = 128
 ThreadingHTTPServer(("", 7000), Handler).serve_forever()

@@ -26,7 +26,7 @@ fn try_needs_no_stages_either() {
 #[test]
 fn an_outage_is_no_finding_and_leaves_no_run() {
     let Some(project) = project() else { return };
-    let (code, summary) = hunt(&project, &["--time-limit=1s"]);
+    let (code, summary) = hunt(&project, &["--time-limit=1s", "--watch-crashes=3s"]);
     assert!(code == 0 && summary["hunt"]["faults"]["kill"].as_u64() > Some(0), "{summary:#}");
     assert_eq!(summary["hunt"]["not_tried"]["pause"], "excluded by an option");
     assert_eq!(fs::read_dir(project.path().join("reports")).unwrap().count(), 0);
