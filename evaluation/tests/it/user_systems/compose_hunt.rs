@@ -68,7 +68,11 @@ fn a_hunt_finds_and_shrinks_a_bug_and_a_replay_confirms_its_fix() {
 fn a_hunt_passes_a_correct_project() {
     let Some(project) = project() else { return };
     let _shared = crate::ENGINE.blocking_read();
-    let hunt = json(&project, &["hunt", "scenario.toml", "--only=kill", "--time-limit=15s", "--watch-crashes=3s"], 0);
+    let hunt = json(
+        &project,
+        &["hunt", "scenario.toml", "--only=kill", "--time-limit=15s", "--watch-crashes=3s"],
+        0,
+    );
     let kills = hunt["coverage"].as_array().unwrap().iter().map(|member| member["faults"]["kill"].as_u64());
     assert_eq!(kills.filter(|count| *count > Some(0)).count(), 2, "{hunt:#}");
 }

@@ -45,7 +45,12 @@ pub fn applies_to(finding: &Finding, scenario: &Scenario) -> bool {
     let follows_fault = finding.trial.map_or(!scenario.faults.is_empty(), |trial| trial > 0);
     match (&finding.rule, &finding.variant) {
         (Rule::Steady, Some(Variant::Slow(_))) => true,
-        (Rule::Steady, _) => follows_fault && finding.unsteady.as_ref().is_some_and(|one| one.failed > 0),
+        // A hunt tries a request that is already in doubt again instead.
+        (Rule::Steady, _) => {
+            follows_fault
+                && finding.doubt.is_none()
+                && finding.unsteady.as_ref().is_some_and(|one| one.failed > 0)
+        }
         (Rule::Limit { implied: Some(Implied::Recovered), .. }, _) => follows_fault && finding.is_failure(),
         (Rule::Property(Source::Response, _), Some(Variant::Property(name))) => {
             follows_fault && finding.is_failure() && has_only_deadlines(scenario, name)
