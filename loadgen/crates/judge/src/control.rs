@@ -143,6 +143,14 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
     match reference.compare(&now, Confidence::Likely) {
         Service::AsGood => Ok(true),
         Service::Failing | Service::Slow => Ok(false),
+        // It has only failed against a reference that was too good.
+        _ if one.state == State::Failing
+            && now.ok > 0
+            && reference.has_errors()
+            && !reference.suspects(&now) =>
+        {
+            Ok(true)
+        }
         Service::TooFew | Service::Suspect => {
             Err("that is within noise of a control without faults".to_owned())
         }

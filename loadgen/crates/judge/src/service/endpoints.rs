@@ -238,15 +238,20 @@ impl<'a> Endpoints<'a> {
         self.expected.iter().filter(|one| which(one)).map(|one| entry(one.endpoint.0)).collect()
     }
 
-    /// The successes of the requests that more answers would decide. Waiting is worth it while this number grows.
+    /// The successes of the requests that more answers would decide, unless one is known to fail. Waiting is worth it while this
+    /// number grows.
     pub fn progress(&self, confidence: Confidence) -> u64 {
-        let open = self.expected.iter().filter(|one| {
+        let mut successes = 0;
+        for one in self.expected.iter().filter(|one| !one.works(confidence)) {
             let is_recovering = one.recovery.answers.ok >= MIN_FAILURES
                 && one.reference.compare(&one.recovery.answers, confidence) <= Service::TooFew;
+            if !is_recovering && one.service() > Service::Suspect {
+                return 0;
+            }
             let is_worth = one.whole.all() < MAX_EFFORT * one.reference.successes(Confidence::High);
-            !one.works(confidence) && (is_recovering || (is_worth && one.service() <= Service::Suspect))
-        });
-        open.map(|one| one.whole.ok).sum()
+            successes += if is_recovering || is_worth { one.whole.ok } else { 0 };
+        }
+        successes
     }
 
     /// Whether requests that have worked are `found` to fail, and all with an answer, so that no queue explains it.

@@ -166,12 +166,17 @@ impl Reference {
         (confidence.evidence() / -(-self.error_limits().1).ln_1p()).ceil() as u64
     }
 
+    /// Whether its own error rate is beyond the tolerance.
+    pub(crate) fn has_errors(&self) -> bool {
+        self.usual.error_rate() > self.error_tolerance
+    }
+
     fn slow(&self, answers: &Answers) -> Count {
         Count { all: answers.ok, bad: answers.slower_than(self.slow_s) }
     }
 
     /// Whether answers are worse than chance would easily make them.
-    fn suspects(&self, now: &Answers) -> bool {
+    pub(crate) fn suspects(&self, now: &Answers) -> bool {
         let (limit, _) = self.error_limits();
         (limit < 1.0 && Count::errors(now).above(limit) >= SUSPICION)
             || self.slow(now).above(0.5) >= SUSPICION

@@ -223,6 +223,11 @@ impl Trials<'_> {
                     .gather(&mut endpoints, times, |endpoints| endpoints.wanted(Confidence::Likely), stop)
                     .await;
             }
+            // What changes before the first fault belongs to the reference.
+            if course.trials.len() == 1 && !waits && next.is_some() && endpoints.has_relapses() {
+                self.learn_reference(&mut endpoints, stop).await;
+                endpoints.begin_recovery();
+            }
             if *stop.borrow() {
                 return Err(ended(State::Interrupted));
             }

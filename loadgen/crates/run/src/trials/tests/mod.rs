@@ -171,7 +171,7 @@ fn a_correct_application_never_fails_and_mostly_passes() {
 /// A number of requests that usually comes after the first fault.
 fn later(scenario: &Scenario, rng: &mut ChaCha8Rng) -> Option<u64> {
     let seconds = if is_plain(scenario.seed) { 35.0 } else { 20.0 };
-    Some((seconds * scenario.load.stages[0].rate_to) as u64 + rng.random_range(0..100))
+    Some(((seconds + rng.random_range(0.0..10.0)) * scenario.load.stages[0].rate_to) as u64)
 }
 
 #[test]
@@ -190,7 +190,8 @@ fn neither_a_busy_machine_nor_a_growing_table_is_blamed_on_a_fault() {
 #[test]
 fn a_used_up_quota_is_inconclusive() {
     let open = for_seeds("quota", |script, scenario, rng| {
-        let script = Script { quota: later(&scenario, rng), ..script };
+        // A load that pauses for a queue may not use it up.
+        let script = Script { quota: later(&scenario, rng), queue: 0.0, ..script };
         never(Verdict::Fail, &script, &scenario)
     });
     assert_eq!(open, seeds().count());

@@ -82,7 +82,10 @@ pub(super) fn run(script: &Script, scenario: &Scenario, hunt: Option<Arc<Plan>>)
     let folder = tempfile::tempdir().unwrap();
     let usual = RunOptions::new(scenario.clone(), String::new(), PathBuf::new(), PathBuf::new());
     let options = RunOptions { search: hunt.map(|hunt| hunt as _), ..usual };
-    loadgen_veil::in_simulation(scenario.seed, |_| {}, || live(script, &options, folder.path())).unwrap()
+    // The simulator of Veil's nodes ticks each millisecond. A paused clock jumps to the next timer.
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    veil_env::executor::simulate(|| runtime.block_on(Box::pin(live(script, &options, folder.path()))))
 }
 
 async fn live(script: &Script, options: &RunOptions, folder: &Path) -> RunDirectory {
