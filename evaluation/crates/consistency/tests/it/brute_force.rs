@@ -87,7 +87,8 @@ fn can_run<S>(
 
 /// The result for a correct history. Transactions that only write show nothing.
 fn without_anomaly(ops: &[Op]) -> Validity {
-    let reads = |op: &Op| op.f != "txn" || op.value.as_array().unwrap().iter().any(|step| step[0] == "r");
+    let reads =
+        |op: &Op| op.f != "txn" || op.value.as_array().into_iter().flatten().any(|step| step[0] == "r");
     if ops.iter().any(|op| op.outcome == Type::Ok && reads(op)) { Validity::Valid } else { Validity::Unknown }
 }
 

@@ -211,7 +211,7 @@ impl Pool {
                 }
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
                 Message::Control(finding) => {
-                    chooser.iter_mut().for_each(|chooser| chooser.hear_control(finding.clone()))
+                    chooser.iter_mut().for_each(|chooser| chooser.hear_control(finding.clone()));
                 }
                 Message::Steady(status) => {
                     let trial = chooser

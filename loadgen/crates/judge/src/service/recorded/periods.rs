@@ -47,7 +47,7 @@ pub(super) fn of(run: &RunDirectory) -> Vec<Period> {
                 Some(kind) if kind.capability() == Capability::Calls => has_single = true,
                 _ if MemberKind::of(fault.node) != MemberKind::Node => has_single = true,
                 _ => {
-                    nodes.extend((fault.node <= u64::from(run.scenario.cluster.nodes)).then_some(fault.node))
+                    nodes.extend((fault.node <= u64::from(run.scenario.cluster.nodes)).then_some(fault.node));
                 }
             }
         }
