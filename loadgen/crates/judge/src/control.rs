@@ -24,6 +24,8 @@ use crate::{
 /// This many times the mean time between exits show one with a probability of 95 %, if they come at random.
 const EXITS: f64 = 3.0;
 
+const WITHIN_NOISE: &str = "that is within noise of a control without faults";
+
 /// By how much a control outlasts the beginning of an outage, s.
 const OUTLAST_S: f64 = 15.0;
 
@@ -162,18 +164,16 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
     }
     match reference.compare(&now, Confidence::Likely) {
         Service::AsGood => Ok(true),
+        // The run has picked its worst request and replica, so chance explains much in a system that has many errors anyway.
+        Service::Failing if reference.is_noisy() && !reference.loses_half(&now) => {
+            Err(WITHIN_NOISE.to_owned())
+        }
         Service::Failing | Service::Slow => Ok(false),
         // It has only seemed to fail against a reference that was too good.
-        _ if one.state != State::Slow
-            && now.ok > 0
-            && reference.has_errors()
-            && !reference.suspects(&now) =>
-        {
+        _ if one.state != State::Slow && now.ok > 0 && reference.is_noisy() && !reference.suspects(&now) => {
             Ok(true)
         }
-        Service::TooFew | Service::Suspect => {
-            Err("that is within noise of a control without faults".to_owned())
-        }
+        Service::TooFew | Service::Suspect => Err(WITHIN_NOISE.to_owned()),
     }
 }
 

@@ -118,7 +118,7 @@ pub(crate) struct Watch {
     crashed: Vec<Member>,
     /// Those that are still to crash.
     members: Vec<Member>,
-    /// Once all have, when the last one was healed, and until when the system has worked since, s.
+    /// Once all have, when the system worked again, and until when it has since, s.
     watched_s: Option<(f64, f64)>,
 }
 
@@ -133,7 +133,7 @@ impl Watch {
 
     /// Whether it is over. It counts from the first call after the last crash.
     pub(crate) fn is_over(&mut self, status: &Status, known: &Knowledge) -> bool {
-        let from_s = self.watched_s.map_or(status.trial.healed_s, |(from_s, _)| from_s);
+        let from_s = self.watched_s.map_or(status.trial.ended_s, |(from_s, _)| from_s);
         self.watched_s = Some((from_s, status.elapsed_s.max(status.trial.ended_s)));
         self.so_far() >= Some(known.settings.watch)
     }

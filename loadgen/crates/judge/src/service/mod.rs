@@ -167,8 +167,13 @@ impl Reference {
     }
 
     /// Whether its own error rate is beyond the tolerance.
-    pub(crate) fn has_errors(&self) -> bool {
+    pub(crate) fn is_noisy(&self) -> bool {
         self.usual.error_rate() > self.error_tolerance
+    }
+
+    /// Whether answers have less than half of its success rate.
+    pub(crate) fn loses_half(&self, now: &Answers) -> bool {
+        now.error_rate() > self.usual.error_rate().midpoint(1.0)
     }
 
     fn slow(&self, answers: &Answers) -> Count {

@@ -60,7 +60,7 @@ impl Search for Plan {
     }
 
     fn next_trial(&self, _: &Path, status: Status) -> Option<Vec<Fault>> {
-        self.trials.lock().pop_front().or((status.elapsed_s < status.trial.healed_s + WATCH_S).then(Vec::new))
+        self.trials.lock().pop_front().or((status.elapsed_s < status.trial.ended_s + WATCH_S).then(Vec::new))
     }
 
     fn terms(&self) -> Terms {
