@@ -273,7 +273,11 @@ impl<'a> Endpoints<'a> {
     /// Every request and flow that was not seen to work as before.
     pub fn conclude(&self, confidence: Confidence) -> Vec<Unsteady> {
         let load = &self.scenario.load;
-        let open = Vec::from_iter(self.expected.iter().filter(|one| !one.works(confidence)));
+        // The run ends if one fails, so no later answers will show what a lucky moment of another hides.
+        let is_end = self.expected.iter().any(|one| !one.works(confidence));
+        let is_lucky =
+            |one: &Expected| is_end && one.service() > Service::TooFew && !one.works(Confidence::High);
+        let open = Vec::from_iter(self.expected.iter().filter(|one| !one.works(confidence) || is_lucky(one)));
         // A flow fails with its steps.
         let is_explained = |flow: &Expected| {
             let steps = load.flows.get(&flow.endpoint.0).map_or(&[][..], |flow| &flow.steps);
