@@ -133,6 +133,11 @@ fn each_line_counts_once_however_its_file_is_written() {
     fs::write(&path, line("restarted")).unwrap();
     collector.poll();
     let all = std::mem::take(&mut *collector.ledger.lock()).finish().all;
-    let counts = Vec::from_iter(all.iter().map(|one| (&*one.name, one.passes)));
-    assert_eq!(counts, [("in pieces", 1), ("overwritten with more", 1), ("restarted", 1)]);
+    let counts = Vec::from_iter(all.iter().map(|one| (&*one.name, one.passes, one.undecided)));
+    // Overwriting the file may have lost a line.
+    let lost = ("all lines can be read", 0, true);
+    assert_eq!(
+        counts,
+        [lost, ("in pieces", 1, false), ("overwritten with more", 1, false), ("restarted", 1, false)]
+    );
 }
