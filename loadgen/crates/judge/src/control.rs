@@ -10,7 +10,7 @@ use loadgen_record::{
     read::RunDirectory,
     trials::State,
 };
-use loadgen_scenario::{Implied, OutcomeKind, Scenario};
+use loadgen_scenario::{Implied, Scenario};
 
 use crate::{
     Doubt, Finding, Kind, Observations, Rule, Variant,
@@ -25,9 +25,6 @@ use crate::{
 const EXITS: f64 = 3.0;
 
 const WITHIN_NOISE: &str = "that is within noise of a control without faults";
-
-/// By how much a control outlasts the beginning of an outage, s.
-const OUTLAST_S: f64 = 15.0;
 
 /// A control that was asked for: its recording and its findings, or why it could not be made.
 pub type Control<'a> = Result<(&'a RunDirectory, Vec<Finding>), &'a str>;
@@ -71,26 +68,13 @@ fn has_only_deadlines(scenario: &Scenario, name: &str) -> bool {
     request.is_some_and(|request| request.responses.iter().all(|rule| rule.violation.is_none()))
 }
 
-/// How long the control of a finding has to be, s.
+/// How long the control of a finding has to be, s. A shorter one could miss a quota that ran out while the system restarted.
 fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
-    let Some(trial) = finding.trial.and_then(|index| run.trials.get(index)) else {
-        return run.end_s().ceil();
-    };
-    let requests = run.rows().due_between(trial.healed_s, trial.ended_s);
-    let until_s = match &finding.unsteady {
-        // What never succeeds again has failed from some moment on, which the control has to outlast.
-        Some(one) if one.failed == one.requests => {
-            let all =
-                requests.iter().chain(run.flows.rows().due_between(trial.healed_s, trial.ended_s).iter());
-            let own = all.filter(|other| run.scenario.operation_name(other.kind) == one.subject);
-            let successes_s = own.filter(|other| other.outcome == OutcomeKind::Ok).map(|other| other.due_s());
-            successes_s.fold(trial.healed_s, f64::max) + OUTLAST_S
-        }
-        Some(_) => trial.ended_s,
-        // While a check waits, the load pauses.
-        None => requests.last().map_or(trial.ended_s, |last| last.due_s()),
-    };
-    until_s.min(trial.ended_s).ceil()
+    let trial = finding.trial.and_then(|index| run.trials.get(index));
+    // While a check waits, the load pauses.
+    let loaded = trial.and_then(|trial| run.rows().due_between(trial.healed_s, trial.ended_s).last());
+    let loaded_s = loaded.filter(|_| finding.rule != Rule::Steady).map(|last| last.due_s());
+    loaded_s.or(trial.map(|trial| trial.ended_s)).unwrap_or(run.end_s()).ceil()
 }
 
 /// The exits that may merely have coincided with a fault.
@@ -129,12 +113,9 @@ pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Sc
     scenario
 }
 
-/// The part of a failed wait whose answers have decided it, or the end of a control that is shorter.
-fn decisive(finding: &Finding, control: &RunDirectory) -> Option<(f64, f64)> {
+/// The part of a failed wait whose answers have decided it.
+fn decisive(finding: &Finding) -> Option<(f64, f64)> {
     let (from_s, to_s) = finding.span_s?;
-    if control.end_s() < to_s {
-        return Some((control.end_s() - OUTLAST_S * 2.0 / 3.0, control.end_s()));
-    }
     Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
 }
 
@@ -152,7 +133,7 @@ pub fn usual_answers(run: &RunDirectory) -> Vec<(String, Answers)> {
 
 /// Whether a request that was not steady is as good as in the control; an error says why that is unknown.
 fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Result<bool, String> {
-    let (Some(one), Some(span_s)) = (&finding.unsteady, decisive(finding, control)) else { return Ok(false) };
+    let (Some(one), Some(span_s)) = (&finding.unsteady, decisive(finding)) else { return Ok(false) };
     let reference = reference_in(control, &one.subject, span_s)?;
     let mut now = Answers::counted(one.requests - one.failed, one.failed);
     if one.state == State::Slow {
