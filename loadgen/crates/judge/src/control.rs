@@ -114,7 +114,7 @@ pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Sc
 }
 
 /// The part of a failed wait whose answers have decided it.
-fn decisive(finding: &Finding) -> Option<(f64, f64)> {
+pub(crate) fn decisive(finding: &Finding) -> Option<(f64, f64)> {
     let (from_s, to_s) = finding.span_s?;
     Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
 }

@@ -18,7 +18,7 @@ use super::{
     doubts::{Case, Grounds, LESS_LOAD},
     limits::{Broken, delays_can_break},
 };
-use crate::Rule;
+use crate::{Rule, control::decisive};
 
 /// How much of the time before a moment shows what the system was like then, s.
 const RECENT_S: f64 = 5.0;
@@ -110,11 +110,14 @@ pub(super) fn trial(Case { run, finding }: &Case) -> Grounds {
         Rule::Serves | Rule::NoOutage | Rule::Limit { implied: Some(_), .. } => true,
         _ => false,
     };
-    // A request is slow by its latest answers, however quiet the machine was before those.
+    // A request is slow by the median of its latest answers, so a busy part of their time is enough.
     let is_slow = finding.unsteady.as_ref().is_some_and(|one| one.state == State::Slow);
-    let latest_s = last.ended_s - RECENT_S..last.ended_s;
+    let was_busy = |(from_s, to_s): (f64, f64)| {
+        let ends_s = (0..).map(|step| to_s - f64::from(step) * RECENT_S).take_while(|end_s| *end_s > from_s);
+        ends_s.map(|end_s| end_s - RECENT_S..end_s).any(|span_s| was_overloaded(run.machine, &span_s))
+    };
     ((has_timed_out && was_overloaded(run.machine, &(last.began_s..f64::INFINITY)))
-        || (is_slow && was_overloaded(run.machine, &latest_s)))
+        || (is_slow && decisive(finding).is_some_and(was_busy)))
     .then(|| (None, format!("this machine had no CPU time left; {LESS_LOAD}")))
 }
 

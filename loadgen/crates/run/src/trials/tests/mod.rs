@@ -6,7 +6,7 @@ mod application;
 mod commands;
 mod simulation;
 
-use std::{fmt::Write as _, ops::Range, time::Duration};
+use std::{fmt::Write as _, time::Duration};
 
 use loadgen_judge::verdict::Verdict;
 use loadgen_scenario::{Limit, Scenario};
@@ -19,10 +19,13 @@ use self::{
     simulation::run,
 };
 
-fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("SEEDS") else { return 0..20 };
+/// Rare cases: a machine that becomes quiet just before a wait ends, and a lucky moment of a failing request.
+const HARD_SEEDS: [u64; 2] = [189, 271];
+
+fn seeds() -> Vec<u64> {
+    let Ok(text) = std::env::var("SEEDS") else { return (0..20).chain(HARD_SEEDS).collect() };
     let (from, to) = text.split_once("..").unwrap_or(("0", &text));
-    from.parse().unwrap()..to.parse().unwrap()
+    (from.parse().unwrap()..to.parse().unwrap()).collect()
 }
 
 /// Every third seed is a plain run, and the others are hunts.
@@ -143,7 +146,12 @@ fn for_seeds(
             Err(why) => wrong.push(format!("seed {seed}: {why}")),
         }
     }
-    println!("{what}: {} of {} are inconclusive: {open:?}", open.len(), seeds().count());
+    println!(
+        "{what}: {} of {} are inconclusive, such as {:?}",
+        open.len(),
+        seeds().len(),
+        &open[..open.len().min(20)]
+    );
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     open.len()
 }
@@ -156,7 +164,7 @@ fn never(wrong: Verdict, script: &Script, scenario: &Scenario) -> Result<Verdict
         "{conclusion:?} for {script:?}, {:?}, {:?}",
         scenario.pass.error_tolerance, scenario.load.stages[0].rate_to
     );
-    if seeds().count() == 1 {
+    if seeds().len() == 1 {
         println!("{story}");
     }
     if conclusion.verdict == wrong { Err(story) } else { Ok(conclusion.verdict) }
@@ -165,7 +173,7 @@ fn never(wrong: Verdict, script: &Script, scenario: &Scenario) -> Result<Verdict
 #[test]
 fn a_correct_application_never_fails_and_mostly_passes() {
     let open = for_seeds("correct", |script, scenario, _| never(Verdict::Fail, &script, &scenario));
-    assert!(20 * open <= seeds().count());
+    assert!(20 * open <= seeds().len());
 }
 
 /// A number of requests that usually comes after the first fault.
@@ -184,7 +192,7 @@ fn neither_a_busy_machine_nor_a_growing_table_is_blamed_on_a_fault() {
         }
         never(Verdict::Fail, &script, &scenario)
     });
-    assert!(4 * open <= seeds().count());
+    assert!(4 * open <= seeds().len());
 }
 
 #[test]
@@ -194,7 +202,7 @@ fn a_used_up_quota_is_inconclusive() {
         let script = Script { quota: later(&scenario, rng), queue: 0.0, ..script };
         never(Verdict::Fail, &script, &scenario)
     });
-    assert_eq!(open, seeds().count());
+    assert_eq!(open, seeds().len());
 }
 
 #[test]
@@ -243,7 +251,7 @@ fn a_broken_application_never_passes_and_mostly_fails() {
         script.bugs.push(draw_bug(&script, &scenario, request, rng));
         never(Verdict::Pass, &script, &scenario)
     });
-    assert!(3 * open <= seeds().count());
+    assert!(3 * open <= seeds().len());
 }
 
 #[test]
