@@ -175,6 +175,19 @@ fn commands_run_as_their_prefixes_say() {
 }
 
 #[test]
+fn a_command_that_is_not_executable_is_refused() {
+    let Some(project) = folder(&[("parallel_driver_a", "true")]) else { return };
+    fs::create_dir(project.path().join("tests/fixtures")).unwrap();
+    for other in ["tests/fixtures/first_user.json", "tests/parallel_driver_a.go"] {
+        fs::write(project.path().join(other), "").unwrap();
+    }
+    project.run(&["--duration=1s"]).exits(0);
+    fs::write(project.path().join("tests/finally_a"), "#!/bin/sh\nfalse").unwrap();
+    let (code, printed) = project.output(&["run", "scenario.toml"]);
+    assert!(code == 2 && printed.contains("finally_a is not executable"), "{printed}");
+}
+
+#[test]
 fn a_command_that_never_ends_is_killed_and_proves_nothing() {
     let Some(project) =
         folder(&[("parallel_driver_a", "setsid tail -f \"$0\" & wait"), ("finally_a", "false")])

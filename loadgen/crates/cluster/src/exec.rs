@@ -65,8 +65,8 @@ pub trait Exec: Sync {
     /// Kills the processes of an invocation. Where that fails, they end with their container.
     fn abort(&self, host: NodeId, invocation: u64) -> DriverFuture<'_>;
 
-    /// The executables below a folder of a running container, relative to that folder.
-    fn executables<'a>(&'a self, host: NodeId, folder: &'a str) -> DriverFuture<'a, Vec<PathBuf>>;
+    /// The files below a folder of a running container, relative to that folder, with their modes.
+    fn list_files<'a>(&'a self, host: NodeId, folder: &'a str) -> DriverFuture<'a, Vec<(PathBuf, u32)>>;
 
     /// The files that a container can write to, and that begin with these bytes.
     fn find_files<'a>(&'a self, host: NodeId, magic: &'a [u8]) -> DriverFuture<'a, Vec<FoundFile>>;

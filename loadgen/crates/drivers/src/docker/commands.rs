@@ -113,7 +113,7 @@ impl Exec for ContainerCluster {
         })
     }
 
-    fn executables<'a>(&'a self, host: NodeId, folder: &'a str) -> DriverFuture<'a, Vec<PathBuf>> {
+    fn list_files<'a>(&'a self, host: NodeId, folder: &'a str) -> DriverFuture<'a, Vec<(PathBuf, u32)>> {
         Box::pin(async move {
             let Container { engine, name, .. } = self.container(host)?;
             if !engine.is_up(name).await? {
@@ -150,12 +150,12 @@ impl Exec for ContainerCluster {
     }
 }
 
-fn list(archive: File) -> io::Result<Vec<PathBuf>> {
+fn list(archive: File) -> io::Result<Vec<(PathBuf, u32)>> {
     let mut paths = Vec::new();
     for entry in tar::Archive::new(archive).entries_with_seek()? {
         let entry = entry?;
-        if !entry.header().entry_type().is_dir() && entry.header().mode()? & 0o111 != 0 {
-            paths.push(entry.path()?.components().skip(1).collect());
+        if !entry.header().entry_type().is_dir() {
+            paths.push((entry.path()?.components().skip(1).collect(), entry.header().mode()?));
         }
     }
     Ok(paths)

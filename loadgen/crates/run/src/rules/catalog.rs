@@ -142,7 +142,7 @@ async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<
         // Nodes may share their image with the tests.
         hosts.sort_by_key(|host| MemberKind::of(host.id) != MemberKind::Service);
         for host in hosts {
-            for path in exec.executables(host.id, &folder.to_string_lossy()).await? {
+            for path in executables(&folder, exec.list_files(host.id, &folder.to_string_lossy()).await?)? {
                 // The choice would exempt one of them from faults.
                 if let Some(first) = files.entry(path).or_insert_with(|| Some(host.clone()))
                     && MemberKind::of(host.id) == MemberKind::Service
@@ -157,9 +157,9 @@ async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<
         }
     } else {
         folder = std::path::absolute(site.system.folder.join(folder)).map_err(DriverError::new)?;
-        let paths = executables(&folder, true)
+        let listed = list_files(&folder, true)
             .map_err(|error| DriverError::new(format!("workload.folder: {}: {error}", folder.display())))?;
-        files.extend(paths.into_iter().map(|path| (path, None)));
+        files.extend(executables(&folder, listed)?.into_iter().map(|path| (path, None)));
     }
     Some(group(settings, &folder, files)).filter(|templates| !templates.is_empty()).ok_or_else(|| {
         DriverError::new(format!(
@@ -176,12 +176,8 @@ fn group(settings: &Commands, folder: &Path, files: BTreeMap<PathBuf, Option<Hos
         files.keys().filter_map(|path| Role::of(path.file_name()?.to_str()?)).any(Role::is_driver);
     let mut templates = Templates::new();
     for (path, host) in files {
-        let text = path.to_string_lossy();
-        let (template, name) = text.split_once('/').unwrap_or(("", &text));
-        let is_helper =
-            [template, name].iter().any(|part| part.starts_with("helper_") || part.starts_with('.'));
-        let role = Role::of(name).or((!has_prefixes).then_some(Role::Serial));
-        if let Some(role) = role.filter(|_| !is_helper && !name.contains('/')) {
+        let Some((template, name)) = place_of(&path) else { continue };
+        if let Some(role) = Role::of(name).or((!has_prefixes).then_some(Role::Serial)) {
             let command =
                 Command::new(settings, name.to_owned(), Program::File(folder.join(&path)), host, role);
             templates.entry(template.to_owned()).or_default().push(command);
@@ -191,22 +187,47 @@ fn group(settings: &Commands, folder: &Path, files: BTreeMap<PathBuf, Option<Hos
     templates
 }
 
-/// The executables in a folder, and in its subfolders if it is the top.
-fn executables(folder: &Path, is_top: bool) -> io::Result<Vec<PathBuf>> {
-    let mut paths = Vec::new();
+/// The executables among files with their modes. A command that is not executable would be skipped, and the run would
+/// pass unchecked.
+fn executables(folder: &Path, files: Vec<(PathBuf, u32)>) -> Result<Vec<PathBuf>, DriverError> {
+    let (executable, others): (Vec<_>, Vec<_>) = files.into_iter().partition(|(_, mode)| mode & 0o111 != 0);
+    // A folder without executables holds data or caches, and a file with the stem of an executable is its source.
+    let is_command = |path: &Path| {
+        let siblings =
+            || executable.iter().map(|(other, _)| other).filter(|other| other.parent() == path.parent());
+        place_of(path).is_some_and(|(_, name)| Role::of(name).is_some())
+            && siblings().next().is_some()
+            && siblings().all(|other| other.file_prefix() != path.file_prefix())
+    };
+    match others.iter().find(|(path, _)| is_command(path)) {
+        Some((path, _)) => Err(DriverError::new(format!(
+            "{} is not executable; use chmod +x, or rename it if it is no test command",
+            folder.join(path).display()
+        ))),
+        None => Ok(executable.into_iter().map(|(path, _)| path).collect()),
+    }
+}
+
+/// The template and the name of a file, unless it is a helper or lies deeper.
+fn place_of(path: &Path) -> Option<(&str, &str)> {
+    let text = path.to_str()?;
+    let (template, name) = text.split_once('/').unwrap_or(("", text));
+    let is_helper = [template, name].iter().any(|part| part.starts_with("helper_") || part.starts_with('.'));
+    (!is_helper && !name.contains('/')).then_some((template, name))
+}
+
+/// The files in a folder with their modes, and those in its subfolders if it is the top.
+fn list_files(folder: &Path, is_top: bool) -> io::Result<Vec<(PathBuf, u32)>> {
+    let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = PathBuf::from(entry?.file_name());
         let Ok(file) = folder.join(&name).metadata() else { continue };
         if file.is_dir() && is_top {
-            paths.extend(executables(&folder.join(&name), false)?.into_iter().map(|inner| name.join(inner)));
-        } else if file.is_file() && file.permissions().mode() & 0o111 != 0 {
-            paths.push(name);
-        } else if file.is_file() && name.to_str().and_then(Role::of).is_some() {
-            loadgen_console::aside(format_args!(
-                "warning: {} is not executable, and will not run",
-                folder.join(name).display()
-            ));
+            let inner = list_files(&folder.join(&name), false)?;
+            files.extend(inner.into_iter().map(|(path, mode)| (name.join(path), mode)));
+        } else if file.is_file() {
+            files.push((name, file.permissions().mode()));
         }
     }
-    Ok(paths)
+    Ok(files)
 }

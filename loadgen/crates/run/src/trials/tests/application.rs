@@ -393,7 +393,7 @@ impl Exec for Application {
         done()
     }
 
-    fn executables<'a>(&'a self, _: NodeId, _: &'a str) -> DriverFuture<'a, Vec<PathBuf>> {
+    fn list_files<'a>(&'a self, _: NodeId, _: &'a str) -> DriverFuture<'a, Vec<(PathBuf, u32)>> {
         Box::pin(ready(Ok(Vec::new())))
     }
 
