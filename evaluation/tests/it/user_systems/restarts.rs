@@ -115,6 +115,10 @@ fn pauses_heal_although_checks_and_health_checks_keep_starting() {
 fn a_service_that_is_never_healthy_or_whose_assertions_would_be_lost_ends_the_run() {
     for (services, why) in [
         ("worker: { healthcheck: { test: [CMD, /absent] } }", "worker does not start: it is not healthy"),
+        (
+            "broken: { image: fragile, command: [127.0.0.1], depends_on: [db] }",
+            "broken does not start: it exited with code 3",
+        ),
         ("worker: { volumes: ['./fragile.c:/usr/lib/libvoidstar.so:ro'] }", "cannot be collected"),
     ] {
         with_project(services, |project| {

@@ -25,15 +25,18 @@ const FATAL_CODES: [i64; 4] = [132, 135, 136, 139];
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl ContainerCluster {
-    async fn supervise(&self, container: &Container) -> Result<(), DriverError> {
+    async fn supervise(&self, container: &Container, is_job: bool) -> Result<(), DriverError> {
         wait_until_steady(container, self.spec(&self.nodes()[0])?.ready_timeout).await?;
         let state = container.inspect().await?.state.unwrap_or_default();
-        // A job that seeds a database may fail because its data is already there.
         if let (MemberKind::Service, Some(false), Some(code @ 1..)) =
             (MemberKind::of(container.id), state.running, state.exit_code)
         {
-            if state.health.is_some() {
-                let why = format!("it has a health check, and exited with code {code} before the load");
+            // A job that seeds a database may fail because its data is already there.
+            if !is_job || state.health.is_some() {
+                let why = format!(
+                    "it exited with code {code} before the load; if it is a job that may fail, give it restart: \"no\", \
+                     and neither ports nor a health check"
+                );
                 return Err(container.start_error(&why).await);
             }
             loadgen_console::aside(format_args!(
@@ -79,8 +82,9 @@ fn age(state: &ContainerState) -> Duration {
 impl Supervision for ContainerCluster {
     fn take_over(&self) -> DriverFuture<'_> {
         Box::pin(async move {
-            if self.resources.project.is_some() {
-                try_join_all(self.resources.containers.iter().map(|container| self.supervise(container)))
+            if let Some(project) = &self.resources.project {
+                let all = self.resources.containers.iter().enumerate();
+                try_join_all(all.map(|(index, one)| self.supervise(one, project.looks_like_job(index))))
                     .await?;
             }
             Ok(())
