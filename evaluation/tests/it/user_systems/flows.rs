@@ -162,6 +162,20 @@ fn flows_that_are_cut_off_are_counted_and_leave_their_limit_undecided() {
 }
 
 #[test]
+fn a_flow_that_never_ends_is_no_pass_even_without_a_limit() {
+    let project = project(
+        r#"
+        load = { clients = 50, timeout = "60s" }
+        [client]
+        timeouts.convergence = "3s"
+        flows.buy.steps = ["home", { think = "1h" }, "home"]
+        http.home.request = "GET /"
+        "#,
+    );
+    run(&project, &Server::start(None), &[]).exits(3).shows("reasons", "50 of 50 flows buy did not end");
+}
+
+#[test]
 fn a_missed_deadline_is_a_violation_an_empty_list_a_failure_and_a_mistake_neither() {
     let server = Server::start(None);
     let project = project(

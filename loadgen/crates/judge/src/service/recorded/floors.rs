@@ -1,7 +1,7 @@
-//! The implied limits whose reference is a fixed error rate. Each holds for all requests together and for each kind, so that
-//! what still works does not hide what does not.
+//! The implied limits whose reference is a fixed error rate. Those that ask for any or half of the answers hold for each kind
+//! too, so that what still works does not hide what does not.
 
-use loadgen_record::{limit::Stalls, quantity::counted, read::RunDirectory};
+use loadgen_record::{limit::Stalls, quantity::counted, read::RunDirectory, traffic::is_cut_off};
 use loadgen_scenario::{Metric, OperationId, OutcomeKind, Scenario};
 
 use super::{
@@ -105,7 +105,22 @@ pub fn half_answered(run: &RunDirectory, stalls: &Stalls) -> Condition {
             samples: answers.all(),
         })
     });
-    Condition::worst(conditions)
+    Condition::worst(conditions.chain(load.flows.keys().filter_map(|flow| mostly_cut_off(run, *flow))))
+}
+
+/// A flow whose end was mostly not seen has not been shown to work.
+fn mostly_cut_off(run: &RunDirectory, flow: OperationId) -> Option<Condition> {
+    let started =
+        || run.flows.rows().iter().filter(|one| one.kind == flow && one.outcome != OutcomeKind::Shed);
+    let (all, cut_off) = (started().count() as u64, started().filter(is_cut_off).count() as u64);
+    let name = run.scenario.operation_name(flow);
+    (2 * cut_off > all).then(|| Condition {
+        holds: false,
+        unseen: true,
+        value: None,
+        shown: format!("{cut_off} of {all} flows {name} did not end; raise client.timeouts.convergence"),
+        samples: all,
+    })
 }
 
 /// Whether nothing in a scenario allows errors: a fault, a limit on them, or operations that can conflict.
