@@ -143,18 +143,17 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
         own.filter_map(|request| request.latency_ns())
             .for_each(|ns| now.add(Ok(()), Duration::from_nanos(ns)));
     }
-    match reference.compare(&now, Confidence::Likely) {
-        Service::AsGood => Ok(true),
+    // A request may only have seemed to fail against a reference that was too good.
+    let is_near = now.ok > 0 && reference.is_noisy() && !reference.suspects(&now);
+    match (reference.compare(&now, Confidence::Likely), one.state) {
+        (Service::AsGood, _) => Ok(true),
         // The run has picked its worst request and replica, so chance explains much in a system that has many errors anyway.
-        Service::Failing if reference.is_noisy() && !reference.loses_half(&now) => {
+        (Service::Failing, _) if reference.is_noisy() && !reference.is_far_better_than(&now) => {
             Err(WITHIN_NOISE.to_owned())
         }
-        Service::Failing | Service::Slow => Ok(false),
-        // It has only seemed to fail against a reference that was too good.
-        _ if one.state != State::Slow && now.ok > 0 && reference.is_noisy() && !reference.suspects(&now) => {
-            Ok(true)
-        }
-        Service::TooFew | Service::Suspect => Err(WITHIN_NOISE.to_owned()),
+        (Service::Failing | Service::Slow, _) => Ok(false),
+        (Service::TooFew, State::Unknown) | (_, State::Failing | State::Unanswered) if is_near => Ok(true),
+        (Service::TooFew | Service::Suspect, _) => Err(WITHIN_NOISE.to_owned()),
     }
 }
 

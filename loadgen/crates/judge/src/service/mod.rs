@@ -171,9 +171,10 @@ impl Reference {
         self.usual.error_rate() > self.error_tolerance
     }
 
-    /// Whether answers have less than half of its success rate.
-    pub(crate) fn loses_half(&self, now: &Answers) -> bool {
+    /// Whether answers have less than half of its success rate, or more errors by overwhelming evidence.
+    pub(crate) fn is_far_better_than(&self, now: &Answers) -> bool {
         now.error_rate() > self.usual.error_rate().midpoint(1.0)
+            || Count::errors(now).exceeds(self.so_far) >= 3.0 * PROOF
     }
 
     fn slow(&self, answers: &Answers) -> Count {
@@ -296,6 +297,13 @@ mod tests {
             let found = reference(before.clone()).compare(&now, Confidence::High);
             assert_eq!(found, expected, "{before:?}\n{now:?}");
         }
+    }
+
+    #[test]
+    fn many_answers_tell_more_errors_from_the_noise_of_a_reference() {
+        let is_far_worse =
+            |count| reference(answers(count, 8, 10)).is_far_better_than(&answers(count, 2, 10));
+        assert_eq!([40, 2000].map(is_far_worse), [false, true]);
     }
 
     #[test]

@@ -83,14 +83,16 @@ pub(crate) fn reference_in(
     control.manifest.complete.then(|| Reference::of(usual, kind, &control.scenario)).ok_or_else(unfinished)
 }
 
-/// Whether a control was worse than its run even before the first fault, so that it has inherited some state.
+/// Whether a control was worse than its run from its start until the first fault, so that it has inherited some state.
 pub(crate) fn has_inherited(control: &RunDirectory, run: &RunDirectory) -> bool {
     let first_s = periods::of(run)[0].to_s;
-    let [own, others] =
-        [run, control].map(|one| tally(one, ended_by(one, (0.0, first_s), first_s), &Stalls::default()));
+    // A control that begins well has used up a quota of its own.
+    let [own, others, early] = [(run, first_s), (control, first_s), (control, first_s / 2.0)]
+        .map(|(one, to_s)| tally(one, ended_by(one, (0.0, to_s), first_s), &Stalls::default()));
     own.into_iter().any(|(kind, usual)| {
-        let Some((kind, now)) = kind.zip(others.get(&kind)).filter(|_| usual.ok > 0) else { return false };
-        Reference::of(usual, kind, &run.scenario).compare(now, Confidence::Likely) == Service::Failing
+        let Some((id, now)) = kind.zip(others.get(&kind)).filter(|_| usual.ok > 0) else { return false };
+        Reference::of(usual, id, &run.scenario).compare(now, Confidence::Likely) == Service::Failing
+            && early.get(&kind).is_none_or(|early| 2.0 * early.error_rate() >= now.error_rate())
     })
 }
 

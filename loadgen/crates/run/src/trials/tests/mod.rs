@@ -19,8 +19,9 @@ use self::{
     simulation::run,
 };
 
-/// Rare cases: a machine that becomes quiet just before a wait ends, and a lucky moment of a failing request.
-const HARD_SEEDS: [u64; 2] = [189, 271];
+/// Rare cases: a machine that becomes quiet just before a wait ends, a lucky moment of a failing request, and a quota that
+/// ends near the first fault.
+const HARD_SEEDS: [u64; 3] = [189, 271, 454];
 
 fn seeds() -> Vec<u64> {
     let Ok(text) = std::env::var("SEEDS") else { return (0..20).chain(HARD_SEEDS).collect() };
