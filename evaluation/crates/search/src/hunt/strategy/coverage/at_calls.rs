@@ -123,6 +123,9 @@ impl Way {
             // Nothing else makes the caller give up on a call.
             Self::Lose if about.protocol.is_between_services() => (2.0, Phase::Request),
             Self::Lose | Self::Outage | Self::Resets => (0.2, Phase::Request),
+            // A stop tells most when the caller has just fetched its work, and least when that work is done.
+            Self::Restart(End::Caller) if about.access == Access::Commit => (0.3, Phase::Request),
+            Self::Restart(End::Caller) if may_race => (2.0, Phase::Request),
             Self::Restart(End::Caller) => (1.0, Phase::Request),
             Self::Restart(End::Callee) => (0.3, Phase::Request),
             Self::Kill(_) => (0.7, Phase::Reply),
