@@ -172,7 +172,9 @@ fn a_flow_that_never_ends_is_no_pass_even_without_a_limit() {
         http.home.request = "GET /"
         "#,
     );
-    run(&project, &Server::start(None), &[]).exits(3).shows("reasons", "50 of 50 flows buy did not end");
+    run(&project, &Server::start(None), &["--set=pass.implied=['half_answered']"])
+        .exits(3)
+        .shows("reasons", "50 of 50 flows buy did not end");
 }
 
 #[test]

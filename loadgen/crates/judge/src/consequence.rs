@@ -3,7 +3,7 @@
 use loadgen_record::properties::{Modality, Source};
 use loadgen_scenario::HistoryCheck;
 
-use crate::{Finding, Kind, Rule, Variant, excuses::DECIDING_S};
+use crate::{Finding, Kind, Rule, Variant, service::DECIDING_S};
 
 /// Anomalies that one bug tends to cause together, by the beginnings of their names. Each explains the later ones.
 const FAMILIES: [&[&str]; 2] = [

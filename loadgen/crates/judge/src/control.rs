@@ -14,10 +14,10 @@ use loadgen_scenario::{Implied, Scenario};
 
 use crate::{
     Doubt, Finding, Kind, Observations, Rule, Variant,
-    excuses::{CONTROL, DECIDING_S, LOST_CONNECTION},
+    excuses::{CONTROL, LOST_CONNECTION, decisive},
     service::{
         Answers, Confidence, Service,
-        recorded::{answers_to, dead_at_end, has_inherited, reference_in},
+        recorded::{answers_to, control_of, dead_at_end, reference_in},
     },
 };
 
@@ -25,22 +25,6 @@ use crate::{
 const EXITS: f64 = 3.0;
 
 const WITHIN_NOISE: &str = "that is within noise of a control without faults";
-
-/// A control that was asked for: its recording and its findings, or why it could not be made.
-pub type Control<'a> = Result<(&'a RunDirectory, Vec<Finding>), &'a str>;
-
-/// The control of a run, or why there is none; `None` if the warm period before the first fault has to do.
-pub fn of(run: &RunDirectory) -> Option<Result<&RunDirectory, &str>> {
-    match run.control.as_ref()? {
-        Err(why) => Some(Err(why)),
-        Ok(control) if !has_inherited(control, run) => Some(Ok(control)),
-        // Its copies share state, which may be a quota as well as the damage of the fault.
-        Ok(_) if run.statuses.iter().any(|row| row.status == 429) => {
-            Some(Err("a control without faults was refused from its start, as when copies share a quota"))
-        }
-        Ok(_) => None,
-    }
-}
 
 /// Whether the age of the system or the load alone could cause a finding.
 pub fn applies_to(finding: &Finding, scenario: &Scenario) -> bool {
@@ -113,15 +97,9 @@ pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Sc
     scenario
 }
 
-/// The part of a failed wait whose answers have decided it.
-pub(crate) fn decisive(finding: &Finding) -> Option<(f64, f64)> {
-    let (from_s, to_s) = finding.span_s?;
-    Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
-}
-
 /// The answers of a control to the requests that were not steady in its run. Later runs of a hunt take them as their reference.
 pub fn usual_answers(run: &RunDirectory) -> Vec<(String, Answers)> {
-    let (Some(Ok(control)), Some(last)) = (of(run), run.trials.last()) else { return Vec::new() };
+    let (Some(Ok(control)), Some(last)) = (control_of(run), run.trials.last()) else { return Vec::new() };
     let span_s = (last.healed_s.midpoint(last.ended_s), last.ended_s);
     let names = run
         .unsteady

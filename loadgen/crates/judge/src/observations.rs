@@ -10,12 +10,16 @@ use loadgen_record::{
     limit::{LimitReport, Stalls},
     problems::NodeProblem,
     properties::Property,
+    read::RunDirectory,
     table::Rows,
     trials::{TrialRecord, Unsteady},
 };
 use loadgen_scenario::{HistoryCheck, OperationId, Scenario};
 
-use crate::{Member, control::Control};
+use crate::{Finding, Member};
+
+/// A control that was asked for: its recording and its findings, or why it could not be made.
+pub type Control<'a> = Result<(&'a RunDirectory, Vec<Finding>), &'a str>;
 
 /// A fault that was injected.
 #[derive(Debug, Clone)]

@@ -75,7 +75,7 @@ fn no_other_crate_can_make_a_finding_or_an_excuse() {
     assert!(
         finding.contains("#[non_exhaustive]\npub struct Finding {") && finding.contains("pub(crate) fn new(")
     );
-    assert!(excuses.contains("\n    test: Test,\n}"));
+    assert!(excuses.contains("\n    tests: &'static [Test],\n}"));
     assert_eq!(outside(&[JUDGE], &["finding.doubt = ", "finding.doubt.clone_from("]), [""; 0]);
 }
 

@@ -13,7 +13,7 @@ pub(crate) mod smoothed;
 mod stretch;
 mod sweep;
 
-pub(crate) use loadgen_judge::excuses::DECIDING_S;
+pub(crate) use loadgen_judge::service::DECIDING_S;
 use loadgen_record::{
     read::{Operation, RunDirectory},
     table::Table,

@@ -6,7 +6,9 @@ mod silences;
 
 use crate::check::CheckReport;
 pub use loadgen_judge::{Doubt, Finding, Kind, Member, Rule, Variant, rules::checks::violation};
-use loadgen_judge::{Errors, InjectedFault, LastWords, Leak, Observations, control, rules};
+use loadgen_judge::{
+    Errors, InjectedFault, LastWords, Leak, Observations, rules, service::recorded::control_of,
+};
 use loadgen_record::{
     Manifest,
     problems::{NodeProblem, Symptom},
@@ -81,7 +83,7 @@ pub fn find(
         limits,
         unasked_limits: limits::unasked(run, failovers, limits),
         leaks: leaks.collect(),
-        control: control::of(run).map(|made| {
+        control: control_of(run).map(|made| {
             made.map(|control| (control, find(control, &[], &crate::check::run_all(control), &[])))
         }),
     })

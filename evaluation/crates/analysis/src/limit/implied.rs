@@ -1,6 +1,6 @@
 //! Conditions that every run must meet to pass, so that a run without evidence does not pass.
 
-use loadgen_judge::{limits::Condition, service::recorded};
+use loadgen_judge::service::recorded::{self, Condition};
 use loadgen_record::{
     limit::{LATEST_MS, Stalls},
     quantity::time,

@@ -16,8 +16,6 @@ use loadgen_scenario::{
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::hunt::strategy::Knowledge;
-
 /// Names with values that were not recognised must not fill the memory of a long hunt.
 const MAX_POINTS: usize = 4000;
 /// A longer fault is not repeated for the sake of the calls that follow it.
@@ -259,12 +257,12 @@ struct PointCoverage {
 }
 
 impl CallCoverage {
-    pub(crate) fn update(&mut self, hunt: &Knowledge) {
-        let own = hunt.calls.0.iter().filter(|(point, _)| hunt.settings.shard.owns(point));
-        // Only a reset applies to every call. Most runs of a data store observe none.
-        let may_break = hunt.message_kinds.iter().any(|kind| kind.name() == "reset_call")
-            && !hunt.is_store()
-            && !hunt.settings.is_random;
+    /// Keeps these points. If the hunt `may_break` calls, a pass requires their writes.
+    pub(crate) fn update<'a>(
+        &mut self,
+        own: impl Iterator<Item = (&'a CallPoint, &'a Known)>,
+        may_break: bool,
+    ) {
         let kept = own.map(|(point, known)| {
             let earlier = self.0.remove(point).unwrap_or_default();
             let is_required =

@@ -33,6 +33,15 @@ use crate::hunt::{
 /// How long an application is watched before its first fault, if the time limit allows.
 const WARM_UP: Duration = Duration::from_secs(8);
 
+fn update_call_points(summary: &mut Summary, known: &Knowledge) {
+    let own = known.calls.0.iter().filter(|(point, _)| known.settings.shard.owns(point));
+    // Only a reset applies to every call. Most runs of a data store observe none.
+    let may_break = known.message_kinds.iter().any(|kind| kind.name() == "reset_call")
+        && !known.is_store()
+        && !known.settings.is_random;
+    summary.call_points.update(own, may_break);
+}
+
 /// A search in progress.
 pub(crate) struct Search {
     pub(crate) planner: Planner,
@@ -186,7 +195,7 @@ impl Search {
 
     /// Counts the faults of a run that was ended before it was judged.
     pub(crate) fn add_unjudged(&mut self, run: &Run) {
-        self.summary.call_points.update(&self.planner.known);
+        update_call_points(&mut self.summary, &self.planner.known);
         for (index, fault) in run.survived.iter().filter_map(|index| Some((*index, run.faults.get(*index)?)))
         {
             let members = fault.target.members().iter().map(ToString::to_string).collect();
@@ -237,7 +246,7 @@ impl Search {
             return (self.add_isolation(run, outcome), Vec::new());
         }
         outcome.usual.iter().for_each(|finding| summary.doubts.add_expected(finding));
-        summary.call_points.update(&planner.known);
+        update_call_points(summary, &planner.known);
         summary.findings.uncover(outcome, &run.faults);
         summary.growth = planner.known.leak.suspicion.clone();
         if warmup(&run.plan.scenario.load) > warmup(&planner.known.base.load) {

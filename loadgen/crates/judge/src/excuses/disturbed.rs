@@ -18,7 +18,7 @@ use super::{
     doubts::{Case, Grounds, LESS_LOAD},
     limits::{Broken, delays_can_break},
 };
-use crate::{Rule, control::decisive};
+use crate::{Finding, Rule};
 
 /// How much of the time before a moment shows what the system was like then, s.
 const RECENT_S: f64 = 5.0;
@@ -83,6 +83,12 @@ pub(super) fn whole_run(Broken { run, limit, report, .. }: &Broken) -> Option<St
     limit
         .is_none_or(|limit| limit.resource().is_none() && delays_can_break(limit, report.value))
         .then(|| format!(", but other programs used {percent:.0} % of the CPUs"))
+}
+
+/// The part of a failed wait whose answers have decided it.
+pub(crate) fn decisive(finding: &Finding) -> Option<(f64, f64)> {
+    let (from_s, to_s) = finding.span_s?;
+    Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
 }
 
 /// A prompt error is no sign of a slow machine, and the trial has waited longer anyway.

@@ -5,8 +5,6 @@ mod doubts;
 mod incidents;
 mod limits;
 
-use std::time::Duration;
-
 use loadgen_record::{
     excused::Excused,
     limit::LimitReport,
@@ -15,6 +13,7 @@ use loadgen_record::{
 };
 
 pub(crate) use self::disturbed::Delayed;
+pub(crate) use self::disturbed::decisive;
 pub use self::{
     disturbed::{can_detect_starvation, starvation},
     incidents::{Hit, Incident, Symptom},
@@ -24,12 +23,10 @@ use self::{
     doubts::{Case, Grounds},
     limits::Broken,
 };
-use crate::{Doubt, Finding, InjectedFault, Kind, Member, Observations, Rule, Variant};
-
-/// Requests must go unanswered for this long to show that a system does not serve, s.
-pub const DECIDING_S: f64 = 3.0;
-/// Clients back off, and a program may take a while to notice an error.
-pub(crate) const AFTERMATH: Duration = Duration::from_secs(15);
+use crate::{
+    Doubt, Finding, InjectedFault, Kind, Member, Observations, Rule, Variant,
+    service::{AFTERMATH, DECIDING_S},
+};
 
 /// What an excuse makes of a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

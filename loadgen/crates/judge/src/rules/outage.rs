@@ -3,10 +3,7 @@
 use loadgen_record::quantity::{thousands, time};
 use loadgen_scenario::Implied;
 
-use crate::{
-    Finding, Kind, Observations, Rule, Silence,
-    excuses::{DECIDING_S, unexplained_outage},
-};
+use crate::{Finding, Kind, Observations, Rule, Silence, excuses::unexplained_outage, service::DECIDING_S};
 
 /// An outage is this many times as long as a usual request. A system that is always slow has none.
 const TIMES_LATENCY: f64 = 4.0;

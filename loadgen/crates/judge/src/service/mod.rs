@@ -26,6 +26,10 @@ pub use self::{
     endpoints::{Endpoints, cured_by_pause, may_cure},
 };
 
+/// Requests must go unanswered for this long to show that a system does not serve, s.
+pub const DECIDING_S: f64 = 3.0;
+/// Clients back off, and a program may take a while to notice an error.
+pub(crate) const AFTERMATH: Duration = Duration::from_secs(15);
 /// The default of `pass.error_tolerance`.
 const ERROR_TOLERANCE: f64 = 0.1;
 /// The default of `pass.latency_tolerance`.

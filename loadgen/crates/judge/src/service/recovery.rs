@@ -3,8 +3,7 @@
 //! Errors during the grace period are no finding, so a period that looks bad begins again. But after a relapse, the next period
 //! has to last twice as long as the one before it, or a failure that comes and goes would pass in its next good moment.
 
-use super::{Answers, Confidence, MIN_FAILURES, Reference, Service};
-use crate::excuses::DECIDING_S;
+use super::{Answers, Confidence, DECIDING_S, MIN_FAILURES, Reference, Service};
 
 /// The longest that a period has to last, s.
 const MAX_NEEDED_S: f64 = 30.0;

@@ -5,14 +5,11 @@ use loadgen_record::{limit::Stalls, quantity::counted, read::RunDirectory, traff
 use loadgen_scenario::{Metric, OperationId, OutcomeKind, Scenario};
 
 use super::{
-    due, ended_by,
+    Condition, due, ended_by,
     periods::{self, Health},
     tally,
 };
-use crate::{
-    limits::Condition,
-    service::{Answers, Confidence, Reference, Service},
-};
+use crate::service::{Answers, Confidence, Reference, Service};
 
 /// The error rate that a load test tolerates by default.
 const FEW_ERRORS: f64 = 0.01;

@@ -1,5 +1,6 @@
 //! Applies the test of service to the periods of a schedule. Each implied limit on answers selects periods and a reference.
 
+mod condition;
 mod floors;
 mod periods;
 mod recovered;
@@ -10,11 +11,11 @@ use loadgen_record::{Operation, limit::Stalls, read::RunDirectory, traffic::is_c
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 pub use self::{
+    condition::Condition,
     floors::{every_stage, expects_few_errors, few_errors, half_answered},
     recovered::recovered,
 };
-use super::{Answers, Confidence, Reference, Service};
-use crate::excuses::DECIDING_S;
+use super::{Answers, Confidence, DECIDING_S, Reference, Service};
 
 /// The answers to each request and flow, and to all requests together (`None`).
 type Tally = BTreeMap<Option<OperationId>, Answers>;
@@ -83,8 +84,21 @@ pub(crate) fn reference_in(
     control.manifest.complete.then(|| Reference::of(usual, kind, &control.scenario)).ok_or_else(unfinished)
 }
 
+/// The control of a run, or why there is none; `None` if the warm period before the first fault has to do.
+pub fn control_of(run: &RunDirectory) -> Option<Result<&RunDirectory, &str>> {
+    match run.control.as_ref()? {
+        Err(why) => Some(Err(why)),
+        Ok(control) if !has_inherited(control, run) => Some(Ok(control)),
+        // Its copies share state, which may be a quota as well as the damage of the fault.
+        Ok(_) if run.statuses.iter().any(|row| row.status == 429) => {
+            Some(Err("a control without faults was refused from its start, as when copies share a quota"))
+        }
+        Ok(_) => None,
+    }
+}
+
 /// Whether a control was worse than its run from its start until the first fault, so that it has inherited some state.
-pub(crate) fn has_inherited(control: &RunDirectory, run: &RunDirectory) -> bool {
+fn has_inherited(control: &RunDirectory, run: &RunDirectory) -> bool {
     let first_s = periods::of(run)[0].to_s;
     // A control that begins well has used up a quota of its own.
     let [own, others, early] = [(run, first_s), (control, first_s), (control, first_s / 2.0)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use loadgen_record::{EventKind, MemberKind, read::RunDirectory};
 use loadgen_scenario::fault::{Capability, FaultKind};
 
-use crate::excuses::AFTERMATH;
+use crate::service::AFTERMATH;
 
 /// What the active faults leave of a system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

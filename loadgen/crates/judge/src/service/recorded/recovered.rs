@@ -11,16 +11,11 @@ use loadgen_record::{
 use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{
-    Tally, ended_by, last_error,
+    Condition, Tally, control_of, ended_by, last_error,
     periods::{self, Health, Period},
     reference_in, tally,
 };
-use crate::{
-    control,
-    excuses::DECIDING_S,
-    limits::Condition,
-    service::{Answers, Confidence, Reference, SLOWDOWN, Service, recovery::Recovery},
-};
+use crate::service::{Answers, Confidence, DECIDING_S, Reference, SLOWDOWN, Service, recovery::Recovery};
 
 /// How much of the time before the first fault, and of the end of a period, is compared at most, s.
 const COMPARED_S: f64 = 30.0;
@@ -136,7 +131,7 @@ impl<'a> Comparison<'a> {
             stalls,
             kinds: run.totals().kinds.into_iter().chain(run.scenario.load.flows.keys().copied()).collect(),
             warm: tally(run, ended_by(run, (from_s, first_s), first_s), &Stalls::default()),
-            control: control::of(run),
+            control: control_of(run),
             warm_rate: rate_at(run, from_s).min(rate_at(run, first_s)),
             last_heal_s: heals
                 .map(|heal| heal.invoked_s)
