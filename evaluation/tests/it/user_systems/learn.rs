@@ -22,6 +22,7 @@ http.note = { request = "POST /notes", body = '{"title": "private {{ value }}"}'
 http.comment = { request = "POST /comments", body = '{"note": {{ note }}}' }
 "#;
 const DATABASE: &str = "[database.notes]\nengine = 'sqlite'\nfile = '{{ data }}/notes.db'";
+const RULE: &str = "[rule.mine]\nkind = 'acknowledged'\nrequest = 'note'\nfield = 'body.title'\nquery = 'SELECT title AS value FROM notes'";
 const DOUBLED: &str = "wrong_answer/check/note-writes-one-notes";
 
 fn project(database: &str) -> Option<Project> {
@@ -109,4 +110,54 @@ fn a_system_without_a_database_and_a_wrong_file_of_rules_get_advice() {
         code == 2 && said.contains("rules.toml:5: rule.mine.qeury: unknown key, perhaps query"),
         "{said}"
     );
+}
+
+#[test]
+fn what_a_clean_restart_purges_is_no_rule_and_a_pass_names_the_writes_without_one() {
+    let Some(project) = project(DATABASE) else { return };
+    let (code, listed) = project.output(&["learn", "scenario.toml", "--duration=3s", "--set=vars.bug=purge"]);
+    assert!(
+        code == 0 && listed.contains("one row in notes") && !listed.contains("has a row in versions"),
+        "{listed}"
+    );
+
+    fs::write(project.path().join("rules.toml"), RULE).unwrap();
+    let options = ["--rules=rules.toml", "--only=restart", "--time-limit=1s"];
+    let (code, said) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    assert!(
+        code == 0 && said.contains("no rule follows the writes of comment") && !said.contains("data checked"),
+        "{said}"
+    );
+}
+
+#[test]
+fn what_the_page_after_a_redirect_creates_is_no_rule() {
+    let Some(project) = project(DATABASE) else { return };
+    let note = "--set=client.http.note={ request = 'POST /{{ uuid() }}', redirects = true }";
+    let changes =
+        [note, "--set=client.http.comment={ request = 'GET /0' }", "--set=client.flows.write.steps=['note']"];
+    let (code, listed) = project.output(
+        &[&["learn", "scenario.toml", "--duration=3s", "--set=vars.bug=on-demand"], &changes[..]].concat(),
+    );
+    assert!(
+        code == 0 && listed.contains("one row in notes") && !listed.contains("has a row in versions"),
+        "{listed}"
+    );
+}
+
+#[test]
+fn a_report_lists_the_fault_before_the_wrong_write_and_not_only_later_ones() {
+    let Some(project) = project(&format!("{DATABASE}\n{RULE}")) else { return };
+    let pauses = (0..11).map(|number| format!("--fault=pause:n1@{}ms+20ms", 4000 + 200 * number));
+    let own = [
+        "--duration=7s",
+        "--set=vars.bug=on",
+        "--set=client.timeouts.convergence=3s",
+        "--fault=restart:n1@1s",
+    ];
+    let options = Vec::from_iter(own.map(str::to_owned).into_iter().chain(pauses));
+    let run = project.run(&Vec::from_iter(options.iter().map(String::as_str)));
+    let report = fs::read_to_string(run.exits(1).folder.join("report.md")).unwrap();
+    assert!(report.lines().any(|line| line.contains(". At 1.") && line.contains("restart")), "{report}");
 }

@@ -1,4 +1,7 @@
-"""Notes with comments, in SQLite: notes.py HOST PORT FOLDER BUG. With a bug, each start stores the last note again."""
+"""Notes with comments, in SQLite: notes.py HOST PORT FOLDER BUG. With a bug, each start stores the last note again.
+
+"purge" and "on-demand" are no bugs: a start deletes the versions, or the page after a redirect creates them.
+"""
 
 import json
 import sqlite3
@@ -14,9 +17,11 @@ db.executescript("""
     CREATE TABLE IF NOT EXISTS versions (note_id INTEGER);
     CREATE TABLE IF NOT EXISTS comments (id INTEGER PRIMARY KEY, note_id INTEGER);
 """)
-if bug == "late" and not db.execute("SELECT 1 FROM versions GROUP BY note_id HAVING count(*) > 1").fetchone():
+if bug == "purge":
+    db.execute("DELETE FROM versions")
+elif bug == "late" and not db.execute("SELECT 1 FROM versions GROUP BY note_id HAVING count(*) > 1").fetchone():
     db.execute("INSERT INTO versions SELECT * FROM versions LIMIT 1")
-elif bug:
+elif bug in ("on", "late"):
     db.execute("INSERT INTO notes (title) SELECT title FROM notes ORDER BY id DESC LIMIT 1")
 
 
@@ -36,5 +41,18 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps({"id": new}).encode())
 
 
+class Redirecting(Handler):
+    def do_POST(self):
+        new = db.execute("INSERT INTO notes (title) VALUES (?)", [self.path[1:]]).lastrowid
+        self.send_response_only(302)
+        self.send_header("Location", f"/{new}")
+        self.end_headers()
+
+    def do_GET(self):
+        db.execute("INSERT INTO versions VALUES (?)", [int(self.path[1:])])
+        self.send_response_only(200)
+        self.end_headers()
+
+
 HTTPServer.request_queue_size = 128
-HTTPServer((host, int(port)), Handler).serve_forever()
+HTTPServer((host, int(port)), Redirecting if bug == "on-demand" else Handler).serve_forever()

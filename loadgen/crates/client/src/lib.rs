@@ -90,6 +90,8 @@ pub struct Turn {
     pub twice: Option<Twice>,
     /// Whether the client acts as a new visitor, with other cookies and values than its own.
     pub is_visitor: bool,
+    /// Whether its user leaves instead of following a redirect.
+    pub stops_at_redirect: bool,
 }
 
 /// When the second copy of a request is sent.

@@ -13,7 +13,7 @@ use loadgen_cluster::requests::Write;
 use loadgen_scenario::rules::Engine;
 
 use crate::{
-    Result, Row,
+    DataError, Result, Row,
     client::{Client, Line, cells},
     schema::{Column, Table, Type},
     sql::Sql,
@@ -37,11 +37,13 @@ pub(crate) struct Changes {
     pub(crate) passing: Vec<Row>,
 }
 
+type Selection = Result<String, String>;
+
 /// A database since the start of a load.
 pub(crate) struct Capture {
     pub(crate) tables: Vec<Table>,
-    /// What selects the rows of each that are read; `None` if it is too large.
-    queries: Vec<Option<String>>,
+    /// What selects the rows of each that are read, or why none are.
+    queries: Vec<Selection>,
     /// The hash of each row before the load, and whether it is still there.
     before: HashMap<u64, bool>,
     spool: File,
@@ -80,13 +82,11 @@ fn hash(table: usize, line: &[u8]) -> u64 {
 /// Selects the beginning of each value as text. The table is `t`.
 fn select(sql: Sql, table: &Table) -> String {
     let values = table.columns.iter().enumerate().map(|(index, column)| {
-        let name = sql.column("t", column);
-        let value = match (column.kind, sql.0) {
-            (Type::Other, _) => "NULL".to_owned(),
-            (Type::Binary, Engine::Postgres) => format!("encode(substr({name}, 1, 32), 'hex')"),
-            (Type::Binary, _) => format!("nullif(hex(substr({name}, 1, 32)), '')"),
-            (Type::Text, _) => format!("substr({}, 1, {})", sql.text(&name), Write::MAX_VALUE),
-            (Type::Boolean, _) => sql.text(&name),
+        let name = sql.readable("t", column);
+        let value = match column.kind {
+            Type::Other => "NULL".to_owned(),
+            Type::Text => format!("substr({}, 1, {})", sql.text(&name), Write::MAX_VALUE),
+            Type::Boolean => sql.text(&name),
             _ => name,
         };
         format!("{value} AS c{index}")
@@ -130,9 +130,12 @@ impl Capture {
         Ok(Self { tables, queries, before, spool, sampled: HashSet::new(), passing })
     }
 
-    /// The tables that are too large to be read.
-    pub(crate) fn unread(&self) -> impl Iterator<Item = &Table> {
-        self.tables.iter().zip(&self.queries).filter(|(_, query)| query.is_none()).map(|(table, _)| table)
+    /// The tables that are not read, each with the reason.
+    pub(crate) fn unread(&self) -> impl Iterator<Item = (&Table, &String)> {
+        self.tables
+            .iter()
+            .zip(&self.queries)
+            .filter_map(|(table, query)| Some((table, query.as_ref().err()?)))
     }
 
     /// Reads the newest rows of each table. Returns a hash of them all.
@@ -143,7 +146,7 @@ impl Capture {
                 .or_else(|| created(sql, table))
                 .map(|key| format!(" ORDER BY {key} DESC"))
                 .unwrap_or_default();
-            Some(format!("{}{order} LIMIT {SAMPLE}", query.as_ref()?))
+            query.clone().map(|query| format!("{query}{order} LIMIT {SAMPLE}"))
         }));
         let mut digest = 0_u64;
         read(client, &queries, |table, line| {
@@ -186,29 +189,38 @@ impl Capture {
 }
 
 /// The query of each table. The smaller ones are read whole.
-async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Option<String>>> {
+async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
     let sql = client.sql();
     let sizes = tables.iter().map(|table| {
         let name = sql.table(table);
         let last =
             serial(sql, table).map_or("NULL".to_owned(), |key| format!("(SELECT max({key}) FROM {name} t)"));
-        format!(
-            "SELECT count(*) AS size, {last} AS last FROM (SELECT 1 AS one FROM {name} LIMIT {}) bounded",
-            MAX_READ + 1
-        )
+        let rows = format!("{} LIMIT {}", select(sql, table), MAX_READ + 1);
+        format!("SELECT count(*) AS size, {last} AS last FROM ({rows}) bounded")
     });
-    let sizes = client.rows(&Vec::from_iter(sizes)).await?;
+    let (mut sizes, mut errors) = (Vec::from_iter(sizes), HashMap::new());
+    // A table may need a collation or a module that only its application has.
+    let sizes = loop {
+        match client.rows(&sizes).await {
+            Err(DataError::Query { index, reason, .. }) if !errors.contains_key(&index) => {
+                errors.insert(index, format!("cannot be read: {reason}"));
+                "SELECT 0".clone_into(&mut sizes[index]);
+            }
+            sizes => break sizes?,
+        }
+    };
     let cell = |table: usize, column: usize| sizes[table].first()?.get(column)?.as_ref()?.parse::<i64>().ok();
     let mut order = Vec::from_iter(0..tables.len());
     order.sort_by_key(|table| cell(*table, 0));
-    let (mut queries, mut left) = (vec![None; tables.len()], MAX_READ as i64);
+    let (mut queries, mut left) = (vec![Ok(String::new()); tables.len()], MAX_READ as i64);
     for table in order {
         left -= cell(table, 0).unwrap_or(0);
         let all = select(sql, &tables[table]);
         queries[table] = match serial(sql, &tables[table]).zip(cell(table, 1)) {
-            _ if left >= 0 => Some(all),
-            Some((key, last)) => Some(format!("{all} WHERE {key} > {last}")),
-            None => None,
+            _ if let Some(error) = errors.remove(&table) => Err(error),
+            _ if left >= 0 => Ok(all),
+            Some((key, last)) => Ok(format!("{all} WHERE {key} > {last}")),
+            None => Err("is too large to be read, and has no serial key".to_owned()),
         };
     }
     Ok(queries)
@@ -217,10 +229,10 @@ async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Option<String>
 /// Passes on each row with the index of its table.
 async fn read(
     client: Client<'_>,
-    queries: &[Option<String>],
+    queries: &[Selection],
     mut each: impl FnMut(usize, &[u8]) + Send,
 ) -> Result<()> {
     let (tables, queries): (Vec<_>, Vec<_>) =
-        queries.iter().enumerate().filter_map(|(table, query)| Some((table, query.clone()?))).unzip();
+        queries.iter().enumerate().filter_map(|(table, query)| Some((table, query.clone().ok()?))).unzip();
     client.stream(&queries, |Line { query, bytes, .. }| each(tables[query], bytes)).await
 }

@@ -85,13 +85,12 @@ pub(crate) async fn read(client: Client<'_>) -> Result<Vec<Table>> {
 }
 
 fn assemble(engine: Engine, columns: &[Row], indexes: &[Row], foreign: &[Row]) -> Vec<Table> {
-    let own = |schema: &Cell| schema.clone().filter(|schema| schema != "public");
     let mut tables = Vec::new();
     for rows in columns.chunk_by(|a, b| a.get(..2) == b.get(..2)) {
         let mut table = Table::default();
         for row in rows {
             let [schema, Some(name), Some(column), kind, default] = &row[..] else { continue };
-            (table.schema, table.name) = (own(schema), name.clone());
+            (table.schema, table.name) = (schema.clone(), name.clone());
             let type_name = kind.clone().unwrap_or_default();
             let is_serial = default.as_ref().is_some_and(|default| default.starts_with("nextval("));
             let default = default.as_deref().and_then(|default| constant(engine, default));
@@ -112,7 +111,7 @@ fn assemble(engine: Engine, columns: &[Row], indexes: &[Row], foreign: &[Row]) -
             .enumerate()
             .map(|(place, table)| ((table.schema.clone(), Some(table.name.clone())), place)),
     );
-    let find = |schema: &Cell, name: &Cell| places.get(&(own(schema), name.clone())).copied();
+    let find = |schema: &Cell, name: &Cell| places.get(&(schema.clone(), name.clone())).copied();
     let indexes = Vec::from_iter(indexes.iter().filter(|row| row.len() == 5));
     for rows in indexes.chunk_by(|a, b| (&a[..2], &a[3]) == (&b[..2], &b[3])) {
         if let Some(table) = find(&rows[0][0], &rows[0][1]).map(|place| &mut tables[place]) {
@@ -161,8 +160,9 @@ pub(crate) async fn separate_sequences(client: Client<'_>) -> Result<Range<i64>>
                 "SET standard_conforming_strings = on; SELECT setval({}, {start});\n",
                 sql.value(name)
             ),
+            // A strict mode refuses any change of a table whose default is a zero date.
             _ => format!(
-                "SET SESSION lock_wait_timeout = 5; ALTER TABLE {} AUTO_INCREMENT = {start};\n",
+                "SET SESSION lock_wait_timeout = 5, SESSION sql_mode = ''; ALTER TABLE {} AUTO_INCREMENT = {start};\n",
                 sql.name(name)
             ),
         },

@@ -11,9 +11,9 @@ use loadgen_scenario::rules::{DataRule, Database, RuleKind};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Access, DataError, Result, Row,
+    Access, Cell, DataError, Result, Row,
     client::{Client, cells},
-    sql::{Sql, subquery},
+    sql::{Sql, comparable, is_uuid, subquery},
     violations::{Copies, Sent, Violation, Wrong, Wrongs, describe, group},
     writes::Writes,
 };
@@ -47,6 +47,8 @@ pub struct Checker {
     writes: Writes,
     /// For each rule, the wrong rows that were there before the load, or have been reported.
     remembered: Vec<HashSet<String>>,
+    /// For each counted rule, the bounds of each sum before the load.
+    bounds: Vec<HashMap<Cell, [f64; 2]>>,
     /// For each written rule, whether rows violated it before the load. Their texts may change, as an age does.
     has_older_rows: Vec<bool>,
     /// The rules that have been reported as findings of their own, each with its group.
@@ -70,6 +72,7 @@ impl Checker {
         let (remembered, older) = (vec![HashSet::new(); rules.len()], vec![Copies::default(); rules.len()]);
         Self {
             has_older_rows: vec![false; rules.len()],
+            bounds: vec![HashMap::new(); rules.len()],
             databases,
             rules,
             writes,
@@ -112,7 +115,10 @@ impl Checker {
                 return Err(DataError::Rule { name: name.clone(), reason });
             }
             self.has_older_rows[index] = support.is_none();
-            self.remembered[index].extend(rows.into_iter().filter(|_| support.is_some()).map(|row| row.text));
+            for row in rows.into_iter().filter(|_| support.is_some()) {
+                self.bounds[index].extend(row.bounds);
+                self.remembered[index].insert(row.text);
+            }
         }
         Ok(())
     }
@@ -176,7 +182,13 @@ impl Checker {
             read.await.map_err(|error| blame(error, |query| &self.rules[own[query].0]))?;
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
                 let mut new = sent.wrong(&header, &rows, &self.older[*index]);
-                new.retain(|row| !self.remembered[*index].contains(&row.text));
+                let may_be_unchanged = |(key, [least, most]): &(Cell, [f64; 2])| {
+                    self.bounds[*index].get(key).is_some_and(|[low, high]| least <= high && low <= most)
+                };
+                new.retain(|row| {
+                    !self.remembered[*index].contains(&row.text)
+                        && !row.bounds.as_ref().is_some_and(may_be_unchanged)
+                });
                 new.iter_mut().for_each(|row| row.may_be_older = self.has_older_rows[*index]);
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));
             }
@@ -325,11 +337,13 @@ fn query(sql: Sql, rule: &DataRule, sent: &Sent, most: usize) -> String {
     if rule.kind != RuleKind::Acknowledged {
         return format!("SELECT * FROM {rows} LIMIT {most}");
     }
+    let (latest, mut stored) = (sent.latest(), sql.text(&format!("q.{}", sql.name("value"))));
+    let has_uuids = latest.iter().all(|value| is_uuid(value));
+    if has_uuids {
+        stored = format!("lower(replace({stored}, '-', ''))");
+    }
     let values =
-        Vec::from_iter(sent.latest().into_iter().map(|value| sql.value(value)).chain(["NULL".to_owned()]));
-    format!(
-        "SELECT * FROM {rows} WHERE {} IN ({})",
-        sql.text(&format!("q.{}", sql.name("value"))),
-        values.join(", ")
-    )
+        latest.into_iter().map(|value| sql.value(&if has_uuids { comparable(value) } else { value.into() }));
+    let values = Vec::from_iter(values.chain(["NULL".to_owned()]));
+    format!("SELECT * FROM {rows} WHERE {stored} IN ({})", values.join(", "))
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use loadgen_cluster::exec::Stream;
+use loadgen_cluster::{MemberKind, exec::Stream};
 use loadgen_scenario::{
     rules::{Database, Engine},
     template::Template,
@@ -33,11 +33,13 @@ pub(crate) struct Found {
     pub(crate) databases: Vec<Database>,
     /// The stores that are not read, and why.
     pub(crate) notes: Vec<String>,
+    /// The services that run, and are neither a node nor a server of data.
+    pub(crate) programs: Vec<String>,
 }
 
 /// The databases that a scenario names, and those in its other services.
 pub(crate) async fn discover(access: &dyn Access, named: &[Database]) -> Result<Found> {
-    let mut found = Found { databases: named.to_vec(), notes: Vec::new() };
+    let mut found = Found { databases: named.to_vec(), ..Found::default() };
     let Some(containers) = access.containers() else { return Ok(found) };
     let mut services = BTreeSet::from_iter(named.iter().filter_map(|one| one.service.clone()));
     let mut files = BTreeSet::new();
@@ -78,6 +80,8 @@ pub(crate) async fn discover(access: &dyn Access, named: &[Database]) -> Result<
         } else if let Some((_, store)) = UNSUPPORTED.iter().find(|(process, _)| runs(process)) {
             found.notes.push(format!("{} runs {store}, which is not read", place.label));
         } else {
+            let is_program = !names.is_empty() && MemberKind::of(host.id) == MemberKind::Service;
+            found.programs.extend(is_program.then(|| place.label.clone()));
             let own = containers.find_files(host.id, SQLITE_MAGIC).await?;
             found.add(own.into_iter().filter(|file| files.insert(file.identity.clone())).map(|file| {
                 let stem =

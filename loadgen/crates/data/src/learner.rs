@@ -32,6 +32,8 @@ pub struct Learned {
     pub tables: Table,
     /// What the user should know, such as stores that were not read.
     pub notes: Vec<String>,
+    /// The services that may clean up data when they start, besides the nodes.
+    pub programs: Vec<String>,
 }
 
 /// The databases of a run that learns.
@@ -42,6 +44,7 @@ pub struct Learner {
     /// Each with the IDs that its sequences were given.
     captures: Vec<(Database, Capture, Range<i64>)>,
     notes: Vec<String>,
+    programs: Vec<String>,
 }
 
 impl Learner {
@@ -52,7 +55,8 @@ impl Learner {
     /// If that file cannot be created.
     pub fn new(named: &[Database], is_private: bool, folder: &Path) -> io::Result<Self> {
         let writes = Writes::create(folder, None)?;
-        Ok(Self { named: named.to_vec(), is_private, writes, captures: Vec::new(), notes: Vec::new() })
+        let (captures, notes, programs) = Default::default();
+        Ok(Self { named: named.to_vec(), is_private, writes, captures, notes, programs })
     }
 
     /// Finds the databases, and reads them before the load.
@@ -60,8 +64,8 @@ impl Learner {
     /// # Errors
     /// If there is none with a table, or one that the scenario names cannot be read.
     pub async fn begin(&mut self, access: &dyn Access) -> Result<()> {
-        let Found { databases, notes } = discover(access, &self.named).await?;
-        self.notes = notes;
+        let Found { databases, notes, programs } = discover(access, &self.named).await?;
+        (self.notes, self.programs) = (notes, programs);
         // The rows of logins are there before the load.
         self.writes.update()?;
         self.writes.all.clear();
@@ -105,9 +109,7 @@ impl Learner {
             }
         };
         let capture = Capture::begin(client, tables).await?;
-        self.notes.extend(capture.unread().map(|table| {
-            format!("{} of {label} is too large to be read, and has no serial key", table.label())
-        }));
+        self.notes.extend(capture.unread().map(|(table, why)| format!("{} of {label} {why}", table.label())));
         Ok(Some((capture, ids)))
     }
 
@@ -196,6 +198,7 @@ impl Learner {
                 .map(|(key, table)| (key.to_owned(), table.into()))
                 .collect(),
             notes: self.notes,
+            programs: self.programs,
         })
     }
 

@@ -32,7 +32,7 @@ pub(crate) struct Column {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Table {
-    /// `None` for the default one.
+    /// `None` if the engine has none.
     pub(crate) schema: Option<String>,
     pub(crate) name: String,
     pub(crate) columns: Vec<Column>,
@@ -76,7 +76,8 @@ impl Table {
 
     /// Its name for people.
     pub(crate) fn label(&self) -> String {
-        self.schema.as_ref().map_or_else(|| self.name.clone(), |schema| format!("{schema}.{}", self.name))
+        let schema = self.schema.as_ref().filter(|schema| *schema != "public");
+        schema.map_or_else(|| self.name.clone(), |schema| format!("{schema}.{}", self.name))
     }
 
     pub(crate) fn column(&self, name: &Cell) -> Option<usize> {

@@ -1,10 +1,12 @@
 //! Writes SQL in the dialect of an engine. Every name and value is quoted here. No I/O.
 
+use std::borrow::Cow;
+
 use loadgen_scenario::rules::Engine;
 
 use crate::{
     Cell,
-    schema::{Column, Table},
+    schema::{Column, Table, Type},
 };
 
 /// The dialect of an engine.
@@ -33,6 +35,16 @@ impl Sql {
         let name = format!("{alias}.{}", self.name(&column.name));
         // MySQL prints and compares a bit as a byte.
         if column.type_name == Column::BIT { format!("({name} + 0)") } else { name }
+    }
+
+    /// The same, with the beginning of bytes in hexadecimal.
+    pub(crate) fn readable(self, alias: &str, column: &Column) -> String {
+        let name = self.column(alias, column);
+        match (column.kind, self.0) {
+            (Type::Binary, Engine::Postgres) => format!("encode(substr({name}, 1, 32), 'hex')"),
+            (Type::Binary, _) => format!("nullif(hex(substr({name}, 1, 32)), '')"),
+            _ => name,
+        }
     }
 
     pub(crate) fn text(self, expression: &str) -> String {
@@ -68,4 +80,17 @@ pub(crate) fn where_all(conditions: &[String]) -> String {
 pub(crate) fn subquery(query: &str) -> String {
     // It may end with a comment.
     format!("(\n{}\n) q", query.trim_end().trim_end_matches(';'))
+}
+
+/// Whether a value is a UUID, with or without its dashes.
+pub(crate) fn is_uuid(value: &str) -> bool {
+    let mut digits = value.bytes().filter(|byte| *byte != b'-');
+    matches!(value.len(), 32 | 36)
+        && digits.clone().count() == 32
+        && digits.all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The form in which values are compared. A UUID may be stored without dashes, in upper case or as bytes.
+pub(crate) fn comparable(value: &str) -> Cow<'_, str> {
+    if is_uuid(value) { value.replace('-', "").to_ascii_lowercase().into() } else { value.into() }
 }

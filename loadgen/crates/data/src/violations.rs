@@ -1,6 +1,7 @@
 //! Turns the rows that queries return into violations: how harmful each is, and which have the same cause. No I/O.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
 };
@@ -12,7 +13,7 @@ use loadgen_scenario::{
     secrets::is_secret,
 };
 
-use crate::{Cell, Row};
+use crate::{Cell, Row, sql::comparable};
 
 /// For how many of the latest writes of a request the rows are looked for.
 const MAX_LOOKED_FOR: usize = 5000;
@@ -20,6 +21,9 @@ const MAX_LOOKED_FOR: usize = 5000;
 const SHOWN: usize = 3;
 /// How many characters of a value it shows.
 const MAX_SHOWN: usize = 60;
+
+/// The columns in which a counted rule returns the bounds of a sum.
+pub(crate) const BOUNDS: [&str; 2] = ["at_least", "at_most"];
 
 /// A rule that does not hold at rest.
 #[derive(Debug, Clone, PartialEq)]
@@ -32,6 +36,8 @@ pub struct Violation {
     pub follows: Option<String>,
     /// When it was first seen, in seconds since the load began.
     pub at_s: f64,
+    /// When the write of its first row ended, on the same clock, if that is known.
+    pub written_s: Option<f64>,
     /// The rule, and its first rows with the requests that wrote them.
     pub detail: String,
 }
@@ -48,21 +54,32 @@ pub(crate) struct Wrong {
     pub(crate) is_duplicate: bool,
     /// Whether it may have been like this before the load. It is the user's own data then, and is not quoted.
     pub(crate) may_be_older: bool,
+    /// Its key, and the least and the most that its sum can be, if that depends on rows in unseen states.
+    pub(crate) bounds: Option<(Cell, [f64; 2])>,
 }
 
-/// How often each value is stored, by its hash.
+/// How many rows have each value, by its hash.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Copies(HashMap<u64, u32>);
+pub(crate) struct Copies(HashMap<u64, Stored>);
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Stored {
+    all: u32,
+    /// Those in a state in which they count as copies.
+    counting: u32,
+}
 
 impl Copies {
     /// A second column says whether a row is in a state in which it counts as a copy.
     pub(crate) fn add(&mut self, row: &[Cell]) {
-        let counts = row.get(1).is_none_or(|flag| matches!(flag.as_deref(), Some("1" | "t")));
-        *self.0.entry(hash(row[0].as_deref().unwrap_or_default())).or_default() += u32::from(counts);
+        let stored = self.0.entry(hash(&comparable(row[0].as_deref().unwrap_or_default()))).or_default();
+        stored.all += 1;
+        stored.counting +=
+            u32::from(row.get(1).is_none_or(|flag| matches!(flag.as_deref(), Some("1" | "t"))));
     }
 
-    fn of(&self, value: &str) -> Option<usize> {
-        self.0.get(&hash(value)).map(|count| *count as usize)
+    fn of(&self, value: &str) -> Stored {
+        self.0.get(&hash(&comparable(value))).copied().unwrap_or_default()
     }
 }
 
@@ -74,16 +91,17 @@ fn hash(value: &str) -> u64 {
 pub(crate) struct Sent<'a> {
     rule: &'a DataRule,
     writes: &'a [Write],
-    by_value: HashMap<&'a str, Vec<usize>>,
+    /// Each comparable value as it was first sent, with the indexes of its writes.
+    by_value: HashMap<Cow<'a, str>, (&'a str, Vec<usize>)>,
 }
 
 impl<'a> Sent<'a> {
     pub(crate) fn new(rule: &'a DataRule, writes: &'a [Write]) -> Self {
-        let mut by_value = HashMap::<_, Vec<_>>::new();
+        let mut by_value = HashMap::new();
         for (index, write) in writes.iter().enumerate() {
             let source = rule.source.as_ref().filter(|source| source.request == write.request);
             if let Some(value) = source.and_then(|source| write.fields.get(&source.field)) {
-                by_value.entry(value.as_str()).or_default().push(index);
+                by_value.entry(comparable(value)).or_insert((value.as_str(), Vec::new())).1.push(index);
             }
         }
         Self { rule, writes, by_value }
@@ -91,14 +109,19 @@ impl<'a> Sent<'a> {
 
     /// The values of the latest writes, the oldest first.
     pub(crate) fn latest(&self) -> Vec<&'a str> {
-        let mut values = Vec::from_iter(self.by_value.keys().copied());
-        values.sort_by_key(|value| self.by_value[value].last());
-        values.split_off(values.len().saturating_sub(MAX_LOOKED_FOR))
+        let mut all = Vec::from_iter(self.by_value.values());
+        all.sort_by_key(|(_, writes)| writes.last());
+        all[all.len().saturating_sub(MAX_LOOKED_FOR)..].iter().map(|(value, _)| *value).collect()
     }
 
-    /// The write that has acknowledged a value.
-    fn success(&self, value: &str) -> Option<usize> {
-        self.by_value.get(value)?.iter().copied().find(|index| {
+    /// The indexes of the writes of a value.
+    fn writes_of(&self, value: &str) -> &[usize] {
+        self.by_value.get(&*comparable(value)).map_or(&[], |(_, writes)| writes)
+    }
+
+    /// Those that have acknowledged it.
+    fn successes(&self, value: &str) -> impl Iterator<Item = usize> {
+        self.writes_of(value).iter().copied().filter(|index| {
             let Write { is_ok, status, is_redirected, .. } = self.writes[*index];
             is_ok
                 && (is_redirected || !self.rule.redirects)
@@ -125,20 +148,28 @@ impl<'a> Sent<'a> {
         rows.iter().for_each(|row| copies.add(row));
         let field = self.rule.source.as_ref().map_or("", |source| &source.field);
         let wrong = self.latest().into_iter().filter_map(|value| {
-            let (success, writes) = (self.success(value), &self.by_value[value]);
-            let (what, is_duplicate) =
-                match copies.of(value).map(|count| count.saturating_sub(older.of(value).unwrap_or(0))) {
-                    None if success.is_some() => ("no row".to_owned(), false),
-                    Some(count) if count > writes.len() => (format!("{count} rows"), true),
-                    _ => return None,
-                };
+            let (success, writes, stored) =
+                (self.successes(value).next(), self.writes_of(value), copies.of(value));
+            let new = stored.counting.saturating_sub(older.of(value).counting);
+            // A sent value may be that of a retry. But an ID that two successes got was lost, and handed out again.
+            let owed =
+                if Write::is_received(field) { self.successes(value).count() } else { success.iter().len() };
+            let (what, is_duplicate) = match stored.all {
+                0 if owed > 0 => ("no row for".to_owned(), false),
+                all if (all as usize) < owed => {
+                    (format!("{} for {owed} successes with", counted(all.into(), "row")), false)
+                }
+                _ if new as usize > writes.len() => (format!("{new} rows for"), true),
+                _ => return None,
+            };
             let harm = if success.is_some() { Harm::Acknowledged } else { Harm::Inconsistent };
             Some(Wrong {
-                text: format!("{what} for {field} = {}", shown(Some(value))),
+                text: format!("{what} {field} = {}", shown(Some(value))),
                 write: success.or(Some(writes[0])),
                 harm,
                 is_duplicate,
                 may_be_older: false,
+                bounds: None,
             })
         });
         wrong.collect()
@@ -146,8 +177,8 @@ impl<'a> Sent<'a> {
 
     fn attribute(&self, header: &[String], row: &[Cell]) -> Wrong {
         let value = row[0].as_deref();
-        let success = value.and_then(|value| self.success(value));
-        let write = success.or_else(|| self.by_value.get(value?)?.first().copied());
+        let success = value.and_then(|value| self.successes(value).next());
+        let write = success.or_else(|| self.writes_of(value?).first().copied());
         // A request that fails receives nothing.
         let is_unanswered = value.is_some()
             && self.rule.source.as_ref().is_some_and(|source| Write::is_received(&source.field));
@@ -162,7 +193,22 @@ impl<'a> Sent<'a> {
             Some(secret) if is_secret(name, secret) => format!("{name} = #{:04x}", hash(secret) as u16),
             _ => format!("{name} = {}", shown(cell.as_deref())),
         });
-        Wrong { text: Vec::from_iter(cells).join(", "), write, harm, is_duplicate, may_be_older: false }
+        let bounds = match (self.rule.kind, header, row) {
+            (RuleKind::Counted, [_, least, most], [key, Some(low), Some(high)])
+                if [least, most] == BOUNDS =>
+            {
+                low.parse().ok().zip(high.parse().ok()).map(|bounds| (key.clone(), bounds.into()))
+            }
+            _ => None,
+        };
+        Wrong {
+            text: Vec::from_iter(cells).join(", "),
+            write,
+            harm,
+            is_duplicate,
+            may_be_older: false,
+            bounds,
+        }
     }
 }
 
@@ -242,6 +288,9 @@ pub(crate) fn describe(
             .unwrap_or_default();
         let mut lines = Vec::from_iter(rows.iter().take(SHOWN).map(line));
         lines[0] = format!("{}{learned}, but found {}", rule.description, lines[0]);
+        if rule.kind == RuleKind::Settles {
+            lines[0] += "; if a lease or a timer ends that later, raise client.timeouts.convergence";
+        }
         lines.extend((rows.len() > SHOWN).then(|| format!("and {} more", rows.len() - SHOWN)));
         lines.push(format!("harm: {}", rows[0].harm.label()));
         if place == 0 && group.len() > 1 {
@@ -251,7 +300,15 @@ pub(crate) fn describe(
             ));
         }
         let follows = (place > 0).then(|| rules[group[0]].name.clone());
-        Violation { rule: rule.name.clone(), harm: rows[0].harm, follows, at_s, detail: lines.join("\n") }
+        let written_s = rows[0].write.map(|write| writes[write].at_s - began_s);
+        Violation {
+            rule: rule.name.clone(),
+            harm: rows[0].harm,
+            follows,
+            at_s,
+            written_s,
+            detail: lines.join("\n"),
+        }
     };
     group.iter().enumerate().map(violation).collect()
 }

@@ -158,6 +158,9 @@ pub struct Property {
     /// For a violated `[rule]`, the name of the rule whose violation has the same cause and is the finding.
     #[serde(default)]
     pub follows: Option<String>,
+    /// For a violated `[rule]`, when the request ended that wrote its first wrong row.
+    #[serde(default)]
+    pub written_s: Option<f64>,
 }
 
 impl Property {
@@ -180,6 +183,7 @@ impl Property {
             detail: None,
             harm: None,
             follows: None,
+            written_s: None,
         }
     }
 
@@ -212,6 +216,7 @@ impl Row for Property {
         }
         bounds.time_s("at_s", self.at_s.unwrap_or_default())?;
         bounds.text("name", &self.name, 4 * MAX_NAME)?;
+        bounds.time_s("written_s", self.written_s.unwrap_or_default())?;
         bounds.text("follows", self.follows.as_deref().unwrap_or_default(), 4 * MAX_NAME)?;
         bounds.text("origin", self.origin.as_deref().unwrap_or_default(), 4 * MAX_NAME)?;
         bounds.text("detail", self.detail.as_deref().unwrap_or_default(), 4 * MAX_DETAIL)

@@ -173,7 +173,13 @@ fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: 
     let faults = Vec::from_iter(assessment.failovers.iter().filter(|fault| fault.asked_s <= onset_s));
     // A write may have been lost long before the read that shows it.
     let nearest = faults.iter().position(|fault| Some(fault.index) == finding.fault);
-    let skipped = faults.len().saturating_sub(MAX_LISTED).min(nearest.unwrap_or(usize::MAX));
+    // Wrong data is only seen at rest. Its cause is the fault before its write, or one soon after that.
+    let rule =
+        data_rule(run, finding).and_then(|rule| run.properties.all.iter().find(|one| one.name == rule.name));
+    let written_s = rule.and_then(|rule| rule.written_s);
+    let at_write = written_s.map(|at_s| faults.iter().rposition(|fault| fault.asked_s <= at_s).unwrap_or(0));
+    let skipped =
+        nearest.into_iter().chain(at_write).fold(faults.len().saturating_sub(MAX_LISTED), usize::min);
     let omitted = |count: usize| {
         (count > 0).then(|| format!("{}; see events.csv.", counted(count as u64, "other fault")))
     };

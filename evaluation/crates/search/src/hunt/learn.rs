@@ -13,7 +13,8 @@ use loadgen_console as console;
 use loadgen_record::{properties::Status, quantity::counted, read::escape};
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
-    Arrival, Edit, OperationId, Scenario, ScenarioChange, ScenarioText, UserSystem, client::Driving,
+    Arrival, Edit, Fault, Member, OperationId, Scenario, ScenarioChange, ScenarioText, Target, UserSystem,
+    client::Driving, fault::Restart,
 };
 use toml::{Table, Value};
 use veil_env::files::{Existing, write_whole};
@@ -40,6 +41,8 @@ const TURNS: f64 = 4.0;
 const MIN_USERS: u32 = 8;
 /// For how long the second copy may violate a rule after its load.
 const CONVERGENCE: &str = "10s";
+/// How long the data gets to come to rest before the restart, and the programs to clean up after it.
+const REST: Duration = Duration::from_secs(3);
 
 const HEADER: &str = "\
 # Learned by `evaluation learn` from two runs without faults. `hunt`, `run` and `replay` check these rules with --rules FILE.
@@ -153,18 +156,24 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     warn(&run.outcome);
     let unfinished =
         || Err(run.outcome.undecided.clone().unwrap_or("the run ended before its data was read".to_owned()));
-    let Learned { tables, notes } =
+    let Learned { tables, notes, programs } =
         run.outcome.learned.clone().unwrap_or_else(unfinished).map_err(HuntError::NothingLearned)?;
     notes.iter().for_each(|note| console::aside(format_args!("note: {}", escape::line(note))));
 
     let mut rules = Rules { tables, dropped: 0 };
     let proposed = rules.all().count();
     console::remark(format_args!("confirming {} on a fresh copy", counted(proposed as u64, "rule")));
-    let Some(second) = pool.run(&rules.add_to(&without_faults(base, has_duration, 1)?)?, false, None).await?
-    else {
+    let plain = rules.add_to(&without_faults(base, has_duration, 1)?)?;
+    let Some(second) = pool.run(&with_restart(&plain, &programs), false, None).await? else {
         return Ok(None);
     };
     run = second;
+    // A system that does not start again is a finding of its hunt, and still needs rules.
+    if run.outcome.properties.iter().all(|one| one.passes == 0 && one.harm.is_none()) {
+        console::aside("warning: no rule could be checked after a clean restart; confirming without one");
+        let Some(third) = pool.run(&plain, false, None).await? else { return Ok(None) };
+        run = third;
+    }
     warn(&run.outcome);
     let Outcome { properties, undecided, .. } = &run.outcome;
     let holds = |name: &str| properties.iter().any(|one| one.name == name && one.status() == Status::Pass);
@@ -186,6 +195,22 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
         return Err(HuntError::NothingLearned(format!("no rule was confirmed on the second copy: {why}")));
     }
     Ok(Some(rules))
+}
+
+/// Lets the load pause at its end, and restarts the application then. What that cleans up, such as an outbox, is no rule.
+fn with_restart(scenario: &Scenario, programs: &[String]) -> Scenario {
+    let mut scenario = scenario.clone();
+    // A closed loop cannot pause.
+    if scenario.load.arrival != Arrival::Closed {
+        let think = scenario.load.flows.values().map(|flow| flow.think).max().unwrap_or_default();
+        let at = scenario.load.length() + 2 * think + REST;
+        scenario.load.stages.push(stage(2 * (think + REST), 0.0));
+        let nodes = (1..=u64::from(scenario.cluster.nodes)).map(Member::Node);
+        let members = nodes.chain(programs.iter().flat_map(|name| scenario.cluster.members_named(name)));
+        let restart = |member| Fault { at, ..Fault::new(Restart, Target::Members(vec![member])) };
+        scenario.faults = members.map(restart).collect();
+    }
+    scenario
 }
 
 fn warn(outcome: &Outcome) {

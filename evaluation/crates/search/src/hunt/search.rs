@@ -8,7 +8,7 @@ use std::{
 use loadgen_judge::service::Answers;
 use loadgen_run::search::{Members, Status, Terms};
 use loadgen_scenario::{
-    Fault, Inventory,
+    Fault, Inventory, Scenario,
     client::Route,
     fault::{Capability, FaultKind, Kill},
 };
@@ -32,6 +32,25 @@ use crate::hunt::{
 
 /// How long an application is watched before its first fault, if the time limit allows.
 const WARM_UP: Duration = Duration::from_secs(8);
+
+/// Nothing says which requests a check or a test command covers, so with those it is empty.
+fn unchecked_writes(scenario: &Scenario) -> Vec<String> {
+    let Scenario { cluster, load, .. } = scenario;
+    let (rules, has_checks) =
+        (cluster.data_rules(), cluster.user_system().is_some_and(|one| !one.checks.is_empty()));
+    if rules.is_empty() || has_checks || scenario.checks_history() || scenario.runs_commands() {
+        return Vec::new();
+    }
+    let steps = load.flows.values().flat_map(|flow| &flow.steps);
+    let sent = BTreeSet::from_iter(load.mix.keys().chain(steps).filter(|id| load.sends(**id)));
+    let writes = |name: &&str| {
+        cluster.http_requests().and_then(|all| all.get(*name)).is_some_and(|one| one.may_write())
+    };
+    let has_rule =
+        |name: &str| rules.iter().flat_map(|rule| &rule.source).any(|source| source.request == name);
+    let names = sent.into_iter().map(|id| scenario.operation_name(*id));
+    names.filter(writes).filter(|name| !has_rule(name)).map(str::to_owned).collect()
+}
 
 fn update_call_points(summary: &mut Summary, known: &Knowledge) {
     let own = known.calls.0.iter().filter(|(point, _)| known.settings.shard.owns(point));
@@ -67,6 +86,7 @@ impl Search {
         let mut summary = Summary::default();
         (summary.seed, summary.has_dropped_checks) = (base.seed, has_dropped_checks);
         summary.checks_history = base.checks_history();
+        summary.unchecked_writes = unchecked_writes(&base);
         summary.findings = Findings::new(settings.hunt.accept.clone());
         summary.shard = (settings.shard.count > 1).then(|| settings.shard.to_string());
         let known = Knowledge {

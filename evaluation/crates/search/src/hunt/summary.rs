@@ -83,6 +83,9 @@ pub(crate) struct Summary {
     /// For how long the control of excused exits had load.
     #[serde(skip)]
     pub(crate) exit_control_s: Option<f64>,
+    /// The requests that write, and that no `[rule]` follows to their rows, if nothing but such rules checks the data.
+    #[serde(skip)]
+    pub(crate) unchecked_writes: Vec<String>,
     /// Whether the workload has a checker.
     #[serde(skip)]
     pub(crate) checks_history: bool,
@@ -169,10 +172,12 @@ impl Summary {
             names @ ([_] | [_, _]) => Some(format!("{} never killed", names.join(" and "))),
             names => Some(format!("{} members never killed", names.len())),
         });
-        parts.push(format!(
-            "data {}",
-            if self.checks_history || self.has_data_rule() { "checked" } else { "not checked" }
-        ));
+        parts.push(match (self.checks_history || self.has_data_rule(), &self.unchecked_writes[..]) {
+            (false, _) => "data not checked".to_owned(),
+            (true, []) => "data checked".to_owned(),
+            (true, [only]) => format!("data of {only} not checked"),
+            (true, all) => format!("data of {} requests not checked", all.len()),
+        });
         parts.join("; ")
     }
 
@@ -224,7 +229,10 @@ impl Summary {
                 "not checked beyond single answers; hunt with --learn, or add a [check], to find lost or wrong data"
             }
         };
-        rows.extend((verdict == Verdict::Pass).then(|| ("data", data.to_owned())));
+        let unchecked = Some(self.unchecked_writes.join(", ")).filter(|names| !names.is_empty());
+        let gap =
+            unchecked.map(|names| format!("; no rule follows the writes of {names}")).unwrap_or_default();
+        rows.extend((verdict == Verdict::Pass).then(|| ("data", format!("{data}{gap}"))));
         let [passed, unreached] =
             [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
         if passed + unreached > 0 {

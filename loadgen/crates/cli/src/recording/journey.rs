@@ -150,8 +150,10 @@ impl Journey {
         let passwords = exchanges.iter().zip(&sent).map(|(one, sent)| journey.secrets.passwords(one, sent));
         let passwords = Vec::from_iter(passwords);
         // A second password belongs to a sign-up.
-        let start =
-            passwords.iter().position(|all| !all.is_empty()).filter(|first| passwords[*first].len() == 1);
+        let start = passwords
+            .iter()
+            .position(|all| !all.is_empty())
+            .filter(|first| passwords[*first].len() == 1 && !login::is_sign_up(&exchanges[*first]));
         journey.login = start.map_or(0, |start| login::end(exchanges, &sent, start));
         let is_own = |path: &&str| {
             let mut later =
@@ -207,6 +209,7 @@ impl Builder<'_> {
                 )),
             };
         let mut step = Step { name, method: exchange.method.clone(), templates, ..Step::default() };
+        step.templates.headers.extend(self.referer(exchange).map(|page| ("Referer".to_owned(), page)));
         self.add_files(&mut step, &exchange.body);
         let json = exchange.response.json();
         self.add_expectations(&mut step, exchange, &json);
@@ -214,6 +217,29 @@ impl Builder<'_> {
         self.renew(index, &json);
         self.sources.add(index, &json);
         self.journey.secrets.add_cookies(exchange);
+    }
+
+    /// The template for the page from which a write was sent. An application may redirect back to it.
+    fn referer(&mut self, exchange: &Exchange) -> Option<String> {
+        let recorded = header(&exchange.headers, "referer").filter(|_| exchange.is_write())?;
+        let page = url::Url::parse(recorded).ok().filter(|page| page.origin() == exchange.url.origin())?;
+        let index = self.journey.steps.len();
+        let shows = |one: &Exchange| *one.response.url.as_ref().unwrap_or(&one.url) == page;
+        let Some(step) = self.exchanges[..index].iter().rposition(shows) else {
+            return (!page.path().split('/').any(is_token)).then(|| Template::escape(page.path()));
+        };
+        let saved = self.journey.steps[step].save.iter().find(|(_, expression)| expression == "url");
+        let is_kept = |name: &&String| self.spans.get(*name).is_some_and(|span| span.from == step);
+        let placeholder = match saved.map(|(name, _)| name).filter(is_kept).cloned() {
+            Some(name) => name,
+            None => {
+                let name = self.free_name("page", step);
+                self.journey.steps[step].save.push((name.clone(), "url".to_owned()));
+                name
+            }
+        };
+        self.spans.insert(placeholder.clone(), Span { from: step, to: index, key: Default::default() });
+        Some(format!("{{{{ {placeholder} }}}}"))
     }
 
     fn finish(self, has_password: bool) -> Journey {

@@ -65,3 +65,10 @@ pub(crate) fn is_renewal(exchange: &Exchange, sent: &[Sent]) -> bool {
 pub(crate) fn is_logout(exchange: &Exchange) -> bool {
     mentions(&exchange.route().replace(['-', '_'], ""), "logout signout")
 }
+
+/// Whether a request with a password creates an account, rather than entering one.
+pub(crate) fn is_sign_up(exchange: &Exchange) -> bool {
+    let is_created = exchange.response.status == 201 && !is_login_route(exchange);
+    let route = exchange.route().replace(['-', '_'], "");
+    mentions(&route, "register registration signup") || (is_created && mentions(&route, "user account"))
+}

@@ -443,3 +443,22 @@ fn a_form_keeps_the_order_of_repeated_names_and_a_redirect_may_lead_to_a_new_nam
         &["body = \"n=a&q=1&n=b\"", "x-www-form", "/s/[^/]+(?:#|$)", "url is not endingwith '/s/new'"],
     );
 }
+
+#[test]
+fn a_sign_up_makes_a_new_account_in_each_flow() {
+    let entries = [
+        entry("POST /register", &[], r#"{"username":"ada","password":"hush"}"#, r#"{"id":1}"#),
+        entry("GET /welcome", &[], "", "<p>"),
+    ];
+    check(&entries, None, &["values.username = \"ada-{{ uuid()[:8] }}\"", "new_visitor = true"]);
+}
+
+#[test]
+fn a_write_names_the_page_from_which_it_was_sent() {
+    let entries = [
+        entry("GET /books/dune", &[], "", "<p>"),
+        entry("POST /basket", &[("Referer", "http://shop.test/books/dune")], "copies=1", "ok"),
+        entry("POST /wishes", &[("Referer", "http://shop.test/earlier?token=hush")], "copies=1", "ok"),
+    ];
+    check(&entries, None, &["save.page = \"url\"", "Referer = \"{{ page }}\"", "Referer = \"/earlier\""]);
+}

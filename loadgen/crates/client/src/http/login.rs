@@ -36,7 +36,8 @@ impl Http {
 
     /// Has a client send its first requests. Returns the last answer, with the transcripts of all.
     pub(crate) async fn log_in(self: &Arc<Self>, turn: Turn, node: usize, deadline: Instant) -> Answered {
-        let (turn, began) = (Turn { due: None, twice: None, ..turn }, Instant::now());
+        let (turn, began) =
+            (Turn { due: None, twice: None, stops_at_redirect: false, ..turn }, Instant::now());
         let op = |f| Op { f, key: Some(turn.client), value: turn.client.into() };
         let once = self.once();
         // With the last session's cookie, a login page would redirect.

@@ -115,10 +115,13 @@ impl Http {
         let plan = self.plans.get(op.f).ok_or("there is no such template")?;
         let request = &plan.request;
         let is_step = !own.is_null();
-        let sent = match self.fill_in(plan, turn, node, op, own)? {
+        let mut sent = match self.fill_in(plan, turn, node, op, own)? {
             Ok(sent) => Sent { until: until.cloned(), may_expire, ..sent },
             Err(reason) => return Ok(Answered::error(Answer::Fail, self.secrets.redact(&reason))),
         };
+        if turn.stops_at_redirect {
+            sent.message.to_mut().follows_redirects = false;
+        }
         let reads_body = self.needs_results(op.f)
             || self.keeps_transcript
             || self.expressions(plan, &sent).any(|one| one.uses("body") || one.uses("text"));
@@ -157,6 +160,10 @@ impl Http {
             ))
         });
         let (mut answered, saved) = match exchanged {
+            // The rules for the response are about the page at the end of the redirects.
+            Ok(Ok(reply)) if turn.stops_at_redirect && reply.location().is_some() => {
+                (Answered::new(Answer::Ok, Value::Null, None), Value::Null)
+            }
             Ok(Ok(reply)) if reply.is_large() => {
                 Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
             }

@@ -14,7 +14,10 @@ use super::{
     names::{is_word_for, words},
     states::{Facts, Subset, is_time},
 };
-use crate::{schema::Type, sql::where_all};
+use crate::{
+    schema::Type,
+    sql::{comparable, where_all},
+};
 
 /// A field of a request whose value is in exactly one new row for each success.
 #[derive(Debug, Clone)]
@@ -96,18 +99,18 @@ pub(super) fn find(facts: &[Facts], links: &[Link], written: &Written) -> Vec<Ma
             .push(write);
     }
     // Where each value of the new rows is.
-    let mut places = HashMap::<&str, BTreeSet<(usize, usize)>>::new();
+    let mut places = HashMap::<_, BTreeSet<(usize, usize)>>::new();
     for (table, own) in facts.iter().enumerate() {
         for (column, _) in own
             .table
             .columns
             .iter()
             .enumerate()
-            .filter(|(_, one)| matches!(one.kind, Type::Integer | Type::Text))
+            .filter(|(_, one)| matches!(one.kind, Type::Integer | Type::Text | Type::Binary))
         {
             (0..own.inserted.len())
                 .filter_map(|row| own.value(row, column))
-                .for_each(|value| _ = places.entry(value).or_default().insert((table, column)));
+                .for_each(|value| _ = places.entry(comparable(value)).or_default().insert((table, column)));
         }
     }
     let mut all = Vec::new();
@@ -115,7 +118,7 @@ pub(super) fn find(facts: &[Facts], links: &[Link], written: &Written) -> Vec<Ma
         for (field, values) in
             request.writes[0].fields.keys().filter_map(|field| Some((field, request.values(field)?)))
         {
-            for &(table, column) in places.get(values[0]).into_iter().flatten() {
+            for &(table, column) in places.get(&comparable(values[0])).into_iter().flatten() {
                 let own = &facts[table];
                 let is_linked = links.iter().any(|link| (link.child, link.column) == (table, column));
                 let is_evident = values.iter().all(|value| is_distinctive(value, &written.ids))
@@ -154,10 +157,13 @@ pub(super) fn find(facts: &[Facts], links: &[Link], written: &Written) -> Vec<Ma
 /// The row of each value, if each has exactly one.
 fn rows_of(facts: &Facts, subset: &Subset, column: usize, values: &[&str]) -> Option<BTreeSet<usize>> {
     let mut rows = HashMap::<_, Vec<_>>::new();
-    subset.rows.iter().for_each(|row| rows.entry(facts.value(*row, column)).or_default().push(*row));
+    subset
+        .rows
+        .iter()
+        .for_each(|row| rows.entry(facts.value(*row, column).map(comparable)).or_default().push(*row));
     values
         .iter()
-        .map(|value| rows.get(&Some(value)).filter(|rows| rows.len() == 1).map(|rows| rows[0]))
+        .map(|value| rows.get(&Some(comparable(value))).filter(|rows| rows.len() == 1).map(|rows| rows[0]))
         .collect()
 }
 
@@ -209,7 +215,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                 facts.is_in("t", state, &(&state.resting - values))?
             ))
         });
-        let (value, name) = (facts.column("t", one.column), context.sql.name("value"));
+        let (value, name) = (facts.readable("t", one.column), context.sql.name("value"));
         let draft = Draft {
             kind: RuleKind::Acknowledged,
             name: &[request, "writes-one", &facts.table.name],

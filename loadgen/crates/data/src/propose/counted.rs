@@ -12,7 +12,7 @@ use super::{
     names::{has_word, is_word_for, words},
     states::{Facts, Subset, is_time},
 };
-use crate::{Row, schema::Type, sql::where_all};
+use crate::{Row, schema::Type, sql::where_all, violations::BOUNDS};
 
 /// The words in the names of counters.
 const COUNTS: &str = "count num number total quantity size";
@@ -78,7 +78,10 @@ fn terms<'a>(context: &'a Context, parent: usize) -> Vec<Term<'a>> {
                     .as_ref()
                     .is_none_or(|(state, values)| values.contains(&child.states[*state].of(row)))
             };
-            for &summed in &measures {
+            // If no parent has two children, an equal number is a copy, such as that of a product.
+            let counts = deltas(child, link.column, |row| f64::from(is_in(row)));
+            let has_sums = counts.values().any(|count| *count > 1.0);
+            for &summed in measures.iter().filter(|summed| has_sums || summed.is_none()) {
                 let deltas = deltas(child, link.column, |row| {
                     if is_in(row) { summed.map_or(1.0, |column| number(row, column)) } else { 0.0 }
                 });
@@ -201,28 +204,35 @@ fn adds_up(
     parts: &[(&Term, f64)],
 ) -> DataRule {
     let parent = &context.facts[table];
-    let (mut difference, mut joins, mut phrases) = (parent.column("p", column), String::new(), Vec::new());
+    let (mut bounds, mut has_bounds) = ([(); 2].map(|()| parent.column("p", column)), false);
+    let (mut joins, mut phrases) = (String::new(), Vec::new());
     let mut conditions = parent.scope("p", &parent.all());
     for ((Term { link, children, summed, .. }, sign), alias) in parts.iter().zip(["a", "b"]) {
         let child = &context.facts[link.child];
         let [own, key] = link.sides(context.sql, &context.facts, ["c", "p"]);
-        let each = summed.map_or("1".to_owned(), |column| child.column("c", column));
+        let amount = summed.map_or("1".to_owned(), |column| child.column("c", column));
         let each = child
             .selects("c", children)
-            .map_or(each.clone(), |kind| format!("CASE WHEN {kind} THEN {each} ELSE 0 END"));
-        // Nobody knows whether a child in another state counts.
+            .map_or(amount.clone(), |kind| format!("CASE WHEN {kind} THEN {amount} ELSE 0 END"));
+        // Nobody knows whether a child in another state counts, so the difference has two bounds.
         let scope = child.scope("c", &child.all()).join(" AND ");
-        let unseen = if scope.is_empty() {
-            scope
-        } else {
-            format!(",\n    sum(CASE WHEN {scope} THEN 0 ELSE 1 END) AS unseen")
+        has_bounds |= !scope.is_empty();
+        let (operator, columns) = if *sign > 0.0 { ('-', ["high", "low"]) } else { ('+', ["low", "high"]) };
+        let totals = match scope.is_empty() {
+            true => format!(" sum({each}) AS total"),
+            false => [("low", '<'), ("high", '>')]
+                .map(|(name, side)| {
+                    format!("\n    sum(CASE WHEN {scope} THEN {each} WHEN {amount} {side} 0 THEN {amount} ELSE 0 END) AS {name}")
+                })
+                .join(","),
         };
-        conditions.extend((!unseen.is_empty()).then(|| format!("coalesce({alias}.unseen, 0) = 0")));
         joins += &format!(
-            "\nLEFT JOIN (SELECT {own} AS parent, sum({each}) AS total{unseen}\n  FROM {} GROUP BY {own}) {alias} ON {alias}.parent = {key}",
+            "\nLEFT JOIN (SELECT {own} AS parent,{totals}\n  FROM {} GROUP BY {own}) {alias} ON {alias}.parent = {key}",
             child.aliased("c")
         );
-        difference += &format!(" {} coalesce({alias}.total, 0)", if *sign > 0.0 { '-' } else { '+' });
+        for (bound, column) in bounds.iter_mut().zip(if scope.is_empty() { ["total"; 2] } else { columns }) {
+            *bound += &format!(" {operator} coalesce({alias}.{column}, 0)");
+        }
         let measure = summed.map_or("the number of its rows in".to_owned(), |column| {
             format!("the sum of {} over its rows in", child.name(column))
         });
@@ -233,9 +243,18 @@ fn adds_up(
             child.describe(children)
         ));
     }
-    let difference = rounded(parent, column, difference);
-    conditions.push(format!("{difference} <> 0"));
+    let [least, most] = bounds.map(|bound| rounded(parent, column, bound));
     let (is_sum, child) = (parts.len() == 1 && parts[0].1 < 0.0, parts[0].0.link.child);
+    let (selected, condition) = match has_bounds {
+        true => (
+            format!("{least} AS {}, {most} AS {}", BOUNDS[0], BOUNDS[1]),
+            format!("({least} > 0 OR {most} < 0)"),
+        ),
+        false => {
+            (format!("{least} AS {}", if is_sum { "total" } else { "difference" }), format!("{least} <> 0"))
+        }
+    };
+    conditions.push(condition);
     context.rule(Draft {
         kind: RuleKind::Counted,
         name: &[&parent.table.name, parent.name(column), "adds-up"],
@@ -247,9 +266,8 @@ fn adds_up(
         ),
         tables: &[table, child],
         query: format!(
-            "SELECT {}, {difference} AS {}\nFROM {}{joins}{}",
+            "SELECT {}, {selected}\nFROM {}{joins}{}",
             parent.column("p", key),
-            if is_sum { "total" } else { "difference" },
             parent.aliased("p"),
             where_all(&conditions)
         ),

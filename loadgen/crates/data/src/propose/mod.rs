@@ -118,7 +118,11 @@ impl Context<'_> {
                     .or(Some(0)),
             );
         }
-        let selected = Vec::from_iter(columns.iter().map(|column| facts.column(alias, *column))).join(", ");
+        let named = |&column: &usize| match facts.readable(alias, column) {
+            plain if plain == facts.column(alias, column) => plain,
+            expression => format!("{expression} AS {}", self.sql.name(facts.name(column))),
+        };
+        let selected = Vec::from_iter(columns.iter().map(named)).join(", ");
         (selected, origin.map(|one| one.source.clone()))
     }
 }

@@ -186,6 +186,11 @@ impl<'a> Facts<'a> {
         self.sql.column(alias, &self.table.columns[column])
     }
 
+    /// The same for a result that is shown, or compared with requests.
+    pub(super) fn readable(&self, alias: &str, column: usize) -> String {
+        self.sql.readable(alias, &self.table.columns[column])
+    }
+
     /// The table in a query.
     pub(super) fn aliased(&self, alias: &str) -> String {
         format!("{} {alias}", self.sql.table(self.table))

@@ -1,5 +1,6 @@
 //! A shop whose rules are known, in a real database.
 
+mod schemas;
 mod servers;
 mod site;
 
@@ -307,7 +308,7 @@ async fn a_written_rule_ignores_no_rows_and_a_broken_query_is_named() {
         let tables = tables.map(|(key, name, table)| {
             (key.to_owned(), toml::Table::from_iter([(name.to_owned(), table.into())]).into())
         });
-        Learned { tables: tables.into_iter().collect(), notes: Vec::new() }
+        Learned { tables: tables.into_iter().collect(), ..Learned::default() }
     };
     let mut checker = begin(&site, &with("SELECT id FROM orders; \n")).await;
     // It is the user's own, so it is not quoted.

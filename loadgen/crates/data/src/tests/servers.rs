@@ -11,7 +11,7 @@ use loadgen_scenario::{
 };
 use test_support::processes::wait_until;
 
-use super::{Site, learns_the_rules_of_the_shop_and_finds_each_defect};
+use super::{Site, learns_the_rules_of_the_shop_and_finds_each_defect, schemas::finds_a_uuid_in_any_form};
 use crate::{catalog::separate_sequences, client::Client};
 
 /// Runs a script that creates and starts a server in its working directory, as a user other than root.
@@ -63,6 +63,9 @@ async fn postgres_learns_the_rules_of_the_shop_and_finds_each_defect() {
         return;
     };
     separates_sequences(&site, "serial PRIMARY KEY").await;
+    site.execute("CREATE SCHEMA own; ALTER ROLE shop SET search_path = own").await;
+    finds_a_uuid_in_any_form(&site, "bytea", |hex| format!("decode('{hex}', 'hex')")).await;
+    site.execute("ALTER ROLE shop RESET search_path").await;
     learns_the_rules_of_the_shop_and_finds_each_defect(site).await;
 }
 
@@ -75,6 +78,12 @@ async fn mariadb_learns_the_rules_of_the_shop_and_finds_each_defect() {
     else {
         return;
     };
+    site.execute(
+        "SET sql_mode = ''; CREATE TABLE posts (id int AUTO_INCREMENT PRIMARY KEY, day date DEFAULT '0000-00-00');
+         SET GLOBAL sql_mode = 'TRADITIONAL'",
+    )
+    .await;
     separates_sequences(&site, "int AUTO_INCREMENT PRIMARY KEY").await;
+    finds_a_uuid_in_any_form(&site, "binary(16)", |hex| format!("x'{hex}'")).await;
     learns_the_rules_of_the_shop_and_finds_each_defect(site).await;
 }

@@ -62,10 +62,12 @@ impl Site {
 
     /// Logs a write as a client would.
     pub(super) fn log(&self, request: &str, reference: &str, is_ok: bool) {
-        let (fields, status) = (
-            [("form.reference".to_owned(), reference.to_owned())].into(),
-            Some(if is_ok { 201 } else { 503 }),
-        );
+        self.log_field(request, "form.reference", reference, is_ok);
+    }
+
+    pub(super) fn log_field(&self, request: &str, field: &str, value: &str, is_ok: bool) {
+        let (fields, status) =
+            ([(field.to_owned(), value.to_owned())].into(), Some(if is_ok { 201 } else { 503 }));
         let write = Write { request: request.to_owned(), is_ok, status, fields, ..Write::default() };
         let mut file = File::options().append(true).open(self.folder().join(Write::FILE)).unwrap();
         writeln!(file, "{}", serde_json::to_string(&write).unwrap()).unwrap();

@@ -165,9 +165,7 @@ impl Data {
             (checker.lock().await, Databases { runner, stop, timeout: CHECK_TIMEOUT });
         let (rules, zero_s) =
             (&runner.site.system.data_rules, (checker.start() - runner.collector.epoch).as_secs_f64());
-        let mut report = |Violation { rule, harm, follows, at_s, detail }| {
-            runner.ledger().fail_rule(key(&rule), zero_s + at_s, harm, follows, &detail);
-        };
+        let mut report = |found: Violation| runner.ledger().fail_rule(key(&found.rule), zero_s, &found);
         match checker.at_rest(&databases, patience, pause_load, &mut report).await {
             Ok(has_ended) => {
                 checker

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use loadgen_data::Violation;
 use loadgen_judge::excuses::{self, Excuse};
 use loadgen_record::{
     excused::Excused,
-    properties::{
-        Ending, Execution, Harm, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
-    },
+    properties::{Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source},
 };
 use loadgen_scenario::secrets::Secrets;
 
@@ -71,18 +70,14 @@ impl Ledger {
     }
 
     /// Records the violation of a rule for data. One of its own replaces one that `follows` another.
-    pub(super) fn fail_rule(
-        &mut self,
-        key: Key,
-        at_s: f64,
-        harm: Harm,
-        follows: Option<String>,
-        detail: &str,
-    ) {
+    /// The load began at `zero_s`.
+    pub(super) fn fail_rule(&mut self, key: Key, zero_s: f64, violation: &Violation) {
+        let Violation { harm, follows, at_s, written_s, detail, .. } = violation;
         let property = self.entry(key);
         if property.failures == 0 || (property.follows.is_some() && follows.is_none()) {
-            (property.failures, property.harm, property.follows) = (0, Some(harm), follows);
-            self.fail(key, Some(at_s), &Origin::default(), detail);
+            (property.failures, property.harm, property.follows) = (0, Some(*harm), follows.clone());
+            property.written_s = written_s.map(|written_s| written_s.max(0.0));
+            self.fail(key, Some(zero_s + at_s), &Origin::default(), detail);
         }
     }
 

@@ -79,8 +79,8 @@ pub struct Flow {
     pub weight: u32,
     /// The share of its users who leave it early.
     pub abandon: f64,
-    /// Before which steps they can.
-    pub exits: Vec<usize>,
+    /// Before which steps they can, each with whether they leave before the redirect of the step before it.
+    pub exits: Vec<(usize, bool)>,
     /// Whether it precedes the load, instead of being part of it.
     pub is_once: bool,
     /// The placeholders that its steps share.
@@ -241,7 +241,11 @@ impl Flow {
             name => Err(item.invalid(format!("no step saves {name}"), "the name of a saved value")),
         };
         let writes = |index: usize| requests[steps[index].request].may_write();
-        let exits = (1..steps.len()).filter(|index| writes(index - 1) || writes(*index)).collect();
+        let between = (1..steps.len()).filter(|index| writes(index - 1) || writes(*index));
+        let redirecting =
+            (0..steps.len()).filter(|index| writes(*index) && requests[steps[*index].request].redirects);
+        let exits =
+            between.map(|index| (index, false)).chain(redirecting.map(|index| (index + 1, true))).collect();
         Ok(Self {
             abandon: keys.abandon()?,
             exits,

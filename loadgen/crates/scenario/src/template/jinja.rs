@@ -83,6 +83,18 @@ pub(super) fn environment(place: Place) -> Result<Environment<'static>, Error> {
     Ok(environment)
 }
 
+/// A template with the same variables, in which only empty lists are indexed. `undeclared_variables` misses what is sliced.
+pub(super) fn unsliced(source: &str) -> String {
+    let mut text = String::new();
+    for c in source.chars() {
+        if c == '[' && text.ends_with(|last: char| last.is_alphanumeric() || "_)]".contains(last)) {
+            text += " ~ []";
+        }
+        text.push(c);
+    }
+    text
+}
+
 /// An element of a list, or a whole number between two others, inclusive.
 fn random(first: Value, last: Option<i64>) -> Result<Value, Error> {
     // SplitMix64, whose state fits a seed.

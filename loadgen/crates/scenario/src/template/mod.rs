@@ -4,7 +4,7 @@ pub(crate) mod encoding;
 mod extract;
 pub(crate) mod jinja;
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{collections::BTreeSet, fmt, path::Path, sync::Arc};
 
 use minijinja::{Environment, Error, Value, value::Serde};
 use serde_json::Value as Json;
@@ -114,12 +114,14 @@ impl Template {
     fn compile(place: Place, key: &str, source: &str) -> Result<Self, Error> {
         let mut compiled = jinja::environment(place)?;
         compiled.add_template_owned("", source.to_owned())?;
-        let template = compiled.get_template("")?;
+        let unsliced = source.contains('[').then(|| jinja::unsliced(source));
+        let also = unsliced.as_deref().and_then(|source| compiled.template_from_str(source).ok());
+        let templates = [Some(compiled.get_template("")?), also];
         let [placeholders, fields] = [false, true].map(|nested| {
-            let mut names = Vec::from_iter(template.undeclared_variables(nested));
-            names.sort_unstable();
-            names
+            let names = templates.iter().flatten().flat_map(|template| template.undeclared_variables(nested));
+            Vec::from_iter(BTreeSet::from_iter(names))
         });
+        drop(templates);
         let compiled = Arc::new(compiled);
         Ok(Self { key: key.to_owned(), source: source.to_owned(), place, compiled, placeholders, fields })
     }
@@ -327,4 +329,18 @@ pub(crate) fn commands() -> Format<Vec<Vec<Template>>> {
         Ok(all) if all.first().is_some_and(Item::is_array) => all.iter().map(Template::command).collect(),
         _ => Template::command(item).map(|command| vec![command]),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_sliced_counts_as_used() {
+        let template = |source| Template::compile(Place::Text, "a", source).unwrap();
+        assert!(template("ada-{{ uuid()[:8] }}").varies());
+        let sliced = template("[{{ (key | string)[:size][1:] ~ env.TOKEN[-4:] ~ 'a[0:1]' }}]");
+        assert_eq!(sliced.placeholders, ["env", "key", "size"]);
+        assert_eq!(Vec::from_iter(sliced.fields_of("env")), ["TOKEN"]);
+    }
 }

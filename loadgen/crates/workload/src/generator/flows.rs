@@ -113,8 +113,8 @@ impl Flows {
         outcome
     }
 
-    /// Before which step a user leaves a flow. The exits take turns, so that a short load has them all.
-    fn exit(&self, planned: Scheduled, flow: &Flow) -> Option<usize> {
+    /// Where a user leaves a flow. The exits take turns, so that a short load has them all.
+    fn exit(&self, planned: Scheduled, flow: &Flow) -> Option<(usize, bool)> {
         if flow.exits.is_empty()
             || !ChaCha8Rng::seed_from_u64(planned.draw.rotate_left(32)).random_bool(flow.abandon)
         {
@@ -142,7 +142,7 @@ impl Flows {
         let (mut latency, mut last_at) = (Duration::ZERO, None);
         let mut outcome = Outcome::Ok(Reply::Done);
         let exit = self.exit(planned, flow);
-        while let Some(next) = run.next_step().filter(|next| exit.is_none_or(|exit| next.index < exit)) {
+        while let Some(next) = run.next_step().filter(|next| exit.is_none_or(|(exit, _)| next.index < exit)) {
             if last_at.is_some() {
                 let think = rng.random_range(next.pause[0]..=next.pause[1]);
                 // The run cuts it off, so its record has no end.
@@ -162,6 +162,7 @@ impl Flows {
             prepared.turn.number = number;
             prepared.turn.seed = rng.random();
             prepared.turn.due = Some(due);
+            prepared.turn.stops_at_redirect = exit == Some((next.index + 1, true));
             requests.invoke(prepared.record(since_start(due), since_start(sent)));
             // Boxed, so that a user who thinks takes little memory.
             let done =
