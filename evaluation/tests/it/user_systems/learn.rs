@@ -126,7 +126,9 @@ fn what_a_clean_restart_purges_is_no_rule_and_a_pass_names_the_writes_without_on
     let (code, said) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
     let said = Vec::from_iter(said.split_whitespace()).join(" ");
     assert!(
-        code == 0 && said.contains("no rule follows the writes of comment") && !said.contains("data checked"),
+        code == 0
+            && said.contains("no rule follows the writes of comment")
+            && said.contains("; data of comment not checked"),
         "{said}"
     );
 }
