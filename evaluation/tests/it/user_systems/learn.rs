@@ -163,3 +163,13 @@ fn a_report_lists_the_fault_before_the_wrong_write_and_not_only_later_ones() {
     let report = fs::read_to_string(run.exits(1).folder.join("report.md")).unwrap();
     assert!(report.lines().any(|line| line.contains(". At 1.") && line.contains("restart")), "{report}");
 }
+
+#[test]
+fn a_restart_that_doubles_a_write_does_not_remove_its_rule() {
+    let Some(project) = project(DATABASE) else { return };
+    let (code, listed) = project.output(&["learn", "scenario.toml", "--duration=3s", "--set=vars.bug=on"]);
+    assert!(
+        code == 0 && listed.contains("without a restart") && listed.contains("one row in notes"),
+        "{listed}"
+    );
+}

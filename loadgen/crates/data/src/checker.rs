@@ -337,13 +337,15 @@ fn query(sql: Sql, rule: &DataRule, sent: &Sent, most: usize) -> String {
     if rule.kind != RuleKind::Acknowledged {
         return format!("SELECT * FROM {rows} LIMIT {most}");
     }
-    let (latest, mut stored) = (sent.latest(), sql.text(&format!("q.{}", sql.name("value"))));
-    let has_uuids = latest.iter().all(|value| is_uuid(value));
-    if has_uuids {
-        stored = format!("lower(replace({stored}, '-', ''))");
-    }
-    let values =
-        latest.into_iter().map(|value| sql.value(&if has_uuids { comparable(value) } else { value.into() }));
-    let values = Vec::from_iter(values.chain(["NULL".to_owned()]));
-    format!("SELECT * FROM {rows} WHERE {stored} IN ({})", values.join(", "))
+    let stored = sql.text(&format!("q.{}", sql.name("value")));
+    let (uuids, others): (Vec<_>, Vec<_>) = sent.latest().into_iter().partition(|value| is_uuid(value));
+    let [uuids, others] = [uuids, others].map(|values| {
+        Vec::from_iter(
+            values.into_iter().map(|value| sql.value(&comparable(value))).chain(["NULL".to_owned()]),
+        )
+        .join(", ")
+    });
+    format!(
+        "SELECT * FROM {rows} WHERE {stored} IN ({others}) OR lower(replace({stored}, '-', '')) IN ({uuids})"
+    )
 }

@@ -10,11 +10,17 @@ use clap::Args;
 use evaluation_analysis::verdict::Verdict;
 use loadgen_cli::RunArgs;
 use loadgen_console as console;
-use loadgen_record::{properties::Status, quantity::counted, read::escape};
+use loadgen_record::{
+    properties::{Property, Source, Status},
+    quantity::counted,
+    read::escape,
+};
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
     Arrival, Edit, Fault, Member, OperationId, Scenario, ScenarioChange, ScenarioText, Target, UserSystem,
-    client::Driving, fault::Restart,
+    client::Driving,
+    fault::Restart,
+    rules::{DataRule, RuleKind},
 };
 use toml::{Table, Value};
 use veil_env::files::{Existing, write_whole};
@@ -164,23 +170,29 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     let proposed = rules.all().count();
     console::remark(format_args!("confirming {} on a fresh copy", counted(proposed as u64, "rule")));
     let plain = rules.add_to(&without_faults(base, has_duration, 1)?)?;
-    let Some(second) = pool.run(&with_restart(&plain, &programs), false, None).await? else {
-        return Ok(None);
-    };
+    let restarting = with_restart(&plain, &programs);
+    let Some(second) = pool.run(&restarting, false, None).await? else { return Ok(None) };
     run = second;
-    // A system that does not start again is a finding of its hunt, and still needs rules.
-    if run.outcome.properties.iter().all(|one| one.passes == 0 && one.harm.is_none()) {
-        console::aside("warning: no rule could be checked after a clean restart; confirming without one");
+    warn(&run.outcome);
+    let all = plain.cluster.data_rules();
+    let mut held = Vec::from_iter(all.iter().filter(|rule| result(&run.outcome, rule) == Status::Pass));
+    let violated = Vec::from_iter(all.iter().filter(|rule| result(&run.outcome, rule) == Status::Fail));
+    // What a bug in the restart has broken, or kept from being checked, is for the hunt to find.
+    let is_unchecked = held.is_empty() && violated.is_empty();
+    let open = Vec::from_iter(
+        all.iter().filter(|rule| is_unchecked || (violated.contains(rule) && !cleanup_explains(rule, all))),
+    );
+    if !open.is_empty() && !restarting.faults.is_empty() {
+        console::remark(format_args!("confirming {} without a restart", counted(open.len() as u64, "rule")));
         let Some(third) = pool.run(&plain, false, None).await? else { return Ok(None) };
         run = third;
+        held.extend(open.into_iter().filter(|rule| result(&run.outcome, rule) == Status::Pass));
     }
-    warn(&run.outcome);
-    let Outcome { properties, undecided, .. } = &run.outcome;
-    let holds = |name: &str| properties.iter().any(|one| one.name == name && one.status() == Status::Pass);
-    for one in properties.iter().filter(|one| one.harm.is_some()) {
+    let (undecided, holds) = (&run.outcome.undecided, |name: &str| held.iter().any(|rule| rule.name == name));
+    for rule in violated.iter().filter(|rule| !holds(&rule.name)) {
         console::aside(format_args!(
             "note: the rule {} is left out: the second copy has violated it",
-            escape::line(&one.name)
+            escape::line(&rule.name)
         ));
     }
     rules
@@ -195,6 +207,24 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
         return Err(HuntError::NothingLearned(format!("no rule was confirmed on the second copy: {why}")));
     }
     Ok(Some(rules))
+}
+
+fn result(outcome: &Outcome, rule: &DataRule) -> Status {
+    let own = outcome.properties.iter().find(|one| one.source == Source::Check && one.name == rule.name);
+    own.map_or(Status::NotReached, Property::status)
+}
+
+/// A clean-up adds no rows, and removes an acknowledged row only from a queue, whose rows settle.
+fn cleanup_explains(rule: &DataRule, all: &[DataRule]) -> bool {
+    let is_queue = |other: &DataRule| {
+        other.kind == RuleKind::Settles
+            && (&other.database, other.tables.first()) == (&rule.database, rule.tables.first())
+    };
+    match rule.kind {
+        RuleKind::Unique => false,
+        RuleKind::Acknowledged => all.iter().any(is_queue),
+        RuleKind::Settles | RuleKind::Complete | RuleKind::Counted => true,
+    }
 }
 
 /// Lets the load pause at its end, and restarts the application then. What that cleans up, such as an outbox, is no rule.

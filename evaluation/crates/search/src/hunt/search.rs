@@ -11,6 +11,7 @@ use loadgen_scenario::{
     Fault, Inventory, Scenario,
     client::Route,
     fault::{Capability, FaultKind, Kill},
+    rules::RuleKind,
 };
 
 use crate::hunt::{
@@ -46,8 +47,10 @@ fn unchecked_writes(scenario: &Scenario) -> Vec<String> {
     let writes = |name: &&str| {
         cluster.http_requests().and_then(|all| all.get(*name)).is_some_and(|one| one.may_write())
     };
-    let has_rule =
-        |name: &str| rules.iter().flat_map(|rule| &rule.source).any(|source| source.request == name);
+    // Other kinds do not see a write that was lost entirely.
+    let sources =
+        || rules.iter().filter(|rule| rule.kind == RuleKind::Acknowledged).flat_map(|rule| &rule.source);
+    let has_rule = |name: &str| sources().any(|source| source.request == name);
     let names = sent.into_iter().map(|id| scenario.operation_name(*id));
     names.filter(writes).filter(|name| !has_rule(name)).map(str::to_owned).collect()
 }

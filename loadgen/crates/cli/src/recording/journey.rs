@@ -238,7 +238,7 @@ impl Builder<'_> {
                 name
             }
         };
-        self.spans.insert(placeholder.clone(), Span { from: step, to: index, key: Default::default() });
+        self.take_name(&placeholder, Span { from: step, to: index, key: Default::default() });
         Some(format!("{{{{ {placeholder} }}}}"))
     }
 
@@ -464,14 +464,19 @@ impl Builder<'_> {
             });
         }
         let span = Span { from: step, to: self.journey.steps.len(), key: key.clone() };
-        if let Some(old) = self.spans.insert(placeholder.clone(), span) {
-            self.known.remove(&old.key);
-            self.credentials.retain(|one| one.value != old.key.0);
-        }
+        self.take_name(&placeholder, span);
         self.journey.steps[step].save.push((placeholder.clone(), expression.clone()));
         let known = Known { placeholder, origin: Origin::Response(step, expression) };
         self.known.insert(key, known.clone());
         known
+    }
+
+    /// Gives a placeholder a new use, and forgets the value that it has stood for.
+    fn take_name(&mut self, placeholder: &str, span: Span) {
+        if let Some(old) = self.spans.insert(placeholder.to_owned(), span) {
+            self.known.remove(&old.key);
+            self.credentials.retain(|one| one.value != old.key.0);
+        }
     }
 
     /// A name that no value needs after this step. Every flow needs those that it takes from the login.

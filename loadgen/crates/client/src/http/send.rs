@@ -159,11 +159,11 @@ impl Http {
                 reply.map(|reply| received(reply)).unwrap_or_default(),
             ))
         });
+        let has_left =
+            turn.stops_at_redirect && matches!(&exchanged, Ok(Ok(reply)) if reply.location().is_some());
         let (mut answered, saved) = match exchanged {
             // The rules for the response are about the page at the end of the redirects.
-            Ok(Ok(reply)) if turn.stops_at_redirect && reply.location().is_some() => {
-                (Answered::new(Answer::Ok, Value::Null, None), Value::Null)
-            }
+            _ if has_left => (Answered::new(Answer::Ok, Value::Null, None), Value::Null),
             Ok(Ok(reply)) if reply.is_large() => {
                 Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
             }
@@ -181,7 +181,9 @@ impl Http {
         };
         answered.status = status;
         if let Some((log, sent, received)) = logged.map(|logged| *logged) {
-            self.defect.check_log(log.add(op, &answered, sent, received));
+            // Only that page tells whether the write was accepted.
+            let unknown = has_left.then(|| Answered { answer: Answer::Info, ..answered.clone() });
+            self.defect.check_log(log.add(op, unknown.as_ref().unwrap_or(&answered), sent, received));
         }
         let is_rejected = answered.answer != Answer::Ok && status.is_some_and(|status| !is_overload(status));
         if is_rejected && trace.has_cookies && self.transport.jars.are_implicit {

@@ -31,6 +31,8 @@ struct Term<'a> {
     /// The column that is summed.
     summed: Option<usize>,
     deltas: Deltas<'a>,
+    /// Whether any parent has two of them.
+    has_siblings: bool,
 }
 
 fn number(row: &Row, column: usize) -> f64 {
@@ -78,14 +80,13 @@ fn terms<'a>(context: &'a Context, parent: usize) -> Vec<Term<'a>> {
                     .as_ref()
                     .is_none_or(|(state, values)| values.contains(&child.states[*state].of(row)))
             };
-            // If no parent has two children, an equal number is a copy, such as that of a product.
             let counts = deltas(child, link.column, |row| f64::from(is_in(row)));
-            let has_sums = counts.values().any(|count| *count > 1.0);
-            for &summed in measures.iter().filter(|summed| has_sums || summed.is_none()) {
+            let has_siblings = counts.values().any(|count| *count > 1.0);
+            for &summed in &measures {
                 let deltas = deltas(child, link.column, |row| {
                     if is_in(row) { summed.map_or(1.0, |column| number(row, column)) } else { 0.0 }
                 });
-                terms.push(Term { link, children: children.clone(), summed, deltas });
+                terms.push(Term { link, children: children.clone(), summed, deltas, has_siblings });
             }
         }
     }
@@ -122,6 +123,10 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                     || (matches!(parts[..], [(Term { summed: None, .. }, _)])
                         && (is_named(parts) || has_word(facts.name(column), COUNTS)))
             };
+            // A number that a new row shares with its only child, such as that of a product, is no sum.
+            let is_copy = |parts: &Vec<(&Term, f64)>| {
+                !has_moved && matches!(parts[..], [(Term { summed: Some(_), has_siblings: false, .. }, 1.0)])
+            };
             let explains = |parts: &Vec<(&Term, f64)>| {
                 let sum = |key: &str| {
                     parts.iter().map(|(term, sign)| sign * term.deltas.get(key).unwrap_or(&0.0)).sum::<f64>()
@@ -149,7 +154,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
             });
             match single
                 .chain(pairs)
-                .filter(is_telling)
+                .filter(|parts| is_telling(parts) && !is_copy(parts))
                 .filter(explains)
                 .filter(|parts| !names_a_table || is_named(parts))
                 .min_by_key(|parts| (parts.len(), !is_named(parts)))
@@ -214,15 +219,15 @@ fn adds_up(
         let each = child
             .selects("c", children)
             .map_or(amount.clone(), |kind| format!("CASE WHEN {kind} THEN {amount} ELSE 0 END"));
-        // Nobody knows whether a child in another state counts, so the difference has two bounds.
+        // Nobody knows whether a child in another state counts, or even undoes another, so the difference has two bounds.
         let scope = child.scope("c", &child.all()).join(" AND ");
         has_bounds |= !scope.is_empty();
         let (operator, columns) = if *sign > 0.0 { ('-', ["high", "low"]) } else { ('+', ["low", "high"]) };
         let totals = match scope.is_empty() {
             true => format!(" sum({each}) AS total"),
-            false => [("low", '<'), ("high", '>')]
+            false => [("low", "-"), ("high", "")]
                 .map(|(name, side)| {
-                    format!("\n    sum(CASE WHEN {scope} THEN {each} WHEN {amount} {side} 0 THEN {amount} ELSE 0 END) AS {name}")
+                    format!("\n    sum(CASE WHEN {scope} THEN {each} ELSE {side}abs({amount}) END) AS {name}")
                 })
                 .join(","),
         };

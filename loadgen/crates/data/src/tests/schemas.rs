@@ -52,6 +52,7 @@ pub(super) async fn finds_a_uuid_in_any_form(site: &Site, bytes: &str, literal: 
             learn(site, &format!("CREATE TABLE {table}_orders (id {kind} PRIMARY KEY)"), &write).await;
         let mut checker = begin(site, &learned).await;
         write(98).await;
+        site.log("order", "login", false);
         assert_eq!(check(site, &mut checker).await, [], "{table}");
         site.log("order", &uuid(99), true);
         let found = check(site, &mut checker).await;
@@ -87,16 +88,16 @@ async fn a_row_in_an_unseen_state_may_count_or_not_but_exempts_no_other() {
     let schema =
         "CREATE TABLE items (id int PRIMARY KEY, stock int); INSERT INTO items VALUES (1, 900), (2, 900);
                   CREATE TABLE orders (id int PRIMARY KEY, item_id int, quantity int, status text)";
-    let order = async |id: u32, status: &str, taken: u32| {
+    let order = async |id: u32, status: &str, taken: i64| {
         let (item, quantity) = (id % 2 + 1, id % 5 + 1);
         site.execute(&format!(
-            "INSERT INTO orders VALUES ({id}, {item}, {quantity}, '{status}'); UPDATE items SET stock = stock - {taken} WHERE id = {item}"
+            "INSERT INTO orders VALUES ({id}, {item}, {quantity}, '{status}'); UPDATE items SET stock = stock - ({taken}) WHERE id = {item}"
         ))
         .await;
     };
-    let learned = learn(&site, schema, async |id| order(id, "paid", id % 5 + 1).await).await;
+    let learned = learn(&site, schema, async |id| order(id, "paid", i64::from(id % 5 + 1)).await).await;
     let mut checker = begin(&site, &learned).await;
-    for (id, taken, is_wrong) in [(104, 0, false), (114, 5, false), (124, 50, true)] {
+    for (id, taken, is_wrong) in [(94, -5, false), (104, 0, false), (114, 5, false), (124, 50, true)] {
         order(id, "cancelled", taken).await;
         let found = Vec::from_iter(check(&site, &mut checker).await.into_iter().map(|one| one.rule));
         assert_eq!(found, ["items-stock-adds-up"][..usize::from(is_wrong)], "order {id}");
@@ -120,4 +121,22 @@ async fn a_number_that_a_single_child_repeats_is_no_sum() {
         names.contains(&"orders-has-lines".to_owned()) && !names.concat().contains("adds-up"),
         "{names:?}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stock_adds_up_even_if_each_item_is_ordered_once() {
+    let site = Site::sqlite();
+    let items = Vec::from_iter((1..=ORDERS).map(|id| format!("({id}, 900)"))).join(", ");
+    let schema = format!(
+        "CREATE TABLE items (id int PRIMARY KEY, stock int); INSERT INTO items VALUES {items}; CREATE TABLE orders (item_id int, quantity int)"
+    );
+    let learned = learn(&site, &schema, async |id| {
+        let quantity = id % 5 + 1;
+        site.execute(&format!(
+            "INSERT INTO orders VALUES ({id}, {quantity}); UPDATE items SET stock = stock - {quantity} WHERE id = {id}"
+        ))
+        .await;
+    })
+    .await;
+    assert!(names(&learned).contains(&"items-stock-adds-up".to_owned()), "{:?}", names(&learned));
 }
