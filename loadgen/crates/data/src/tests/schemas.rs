@@ -35,10 +35,13 @@ async fn a_table_that_cannot_be_read_is_named_and_the_others_get_their_rules() {
     assert!(learned.notes[0].starts_with("labels of db cannot be read"), "{:?}", learned.notes);
 }
 
+/// A name, the type of its column, and the SQL for a UUID.
+type Form<'a> = (&'a str, &'a str, &'a dyn Fn(&str) -> String);
+
 /// Each form has a table of its own, since the engines differ in their names for bytes.
 pub(super) async fn finds_a_uuid_in_any_form(site: &Site, bytes: &str, literal: fn(&str) -> String) {
     let uuid = |id: u32| format!("abcdef{id:02}-0000-4000-8000-00000000000a");
-    let forms: [(&str, &str, &dyn Fn(&str) -> String); 3] = [
+    let forms: [Form; 3] = [
         ("bare", "char(32)", &|uuid| format!("'{}'", uuid.replace('-', ""))),
         ("upper", "char(36)", &|uuid| format!("'{}'", uuid.to_uppercase())),
         ("bytes", bytes, &|uuid| literal(&uuid.replace('-', ""))),
