@@ -9,6 +9,8 @@ use crate::recording::{
 /// The routes of the steps that follow a password have one of these words.
 const ROUTES: &str = "auth oauth oauth2 authorize authenticate authentication login signin sign session sessions token callback \
     consent saml sso oidc otp totp 2fa mfa factor step verify verification confirm challenge";
+/// The words in the route of a sign-up.
+const SIGN_UPS: &str = "register registration signup";
 /// A login is complete within so many requests after its password.
 const MAX_FURTHER: usize = 12;
 
@@ -70,5 +72,7 @@ pub(crate) fn is_logout(exchange: &Exchange) -> bool {
 pub(crate) fn is_sign_up(exchange: &Exchange) -> bool {
     let is_created = exchange.response.status == 201 && !is_login_route(exchange);
     let route = exchange.route().replace(['-', '_'], "");
-    mentions(&route, "register registration signup") || (is_created && mentions(&route, "user account"))
+    // The last word counts, as in `/registration/login` and `/login/signup.php`.
+    let telling = route.rsplit('/').find(|part| mentions(part, SIGN_UPS) || mentions(part, "login signin"));
+    telling.is_some_and(|part| mentions(part, SIGN_UPS)) || (is_created && mentions(&route, "user account"))
 }

@@ -462,3 +462,16 @@ fn a_write_names_the_page_from_which_it_was_sent() {
     ];
     check(&entries, None, &["save.page = \"url\"", "Referer = \"{{ page }}\"", "Referer = \"/earlier\""]);
 }
+
+#[test]
+fn the_last_word_of_a_route_tells_a_login_from_a_sign_up() {
+    for (route, expected) in
+        [("/registration/login", "once = true"), ("/login/signup.php", "new_visitor = true")]
+    {
+        let entries = [
+            entry(&format!("POST {route}"), &[], r#"{"username":"ada","password":"hush"}"#, "{}"),
+            entry("GET /welcome", &[], "", "<p>"),
+        ];
+        check(&entries, None, &[expected]);
+    }
+}
