@@ -195,8 +195,12 @@ async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
         let name = sql.table(table);
         let last =
             serial(sql, table).map_or("NULL".to_owned(), |key| format!("(SELECT max({key}) FROM {name} t)"));
-        let rows = format!("{} LIMIT {}", select(sql, table), MAX_READ + 1);
-        format!("SELECT count(*) AS size, {last} AS last FROM ({rows}) bounded")
+        // One row shows whether it can be read. MySQL would copy all columns of the rows that are counted.
+        let sample = format!("(SELECT count(*) FROM ({} LIMIT 1) sample)", select(sql, table));
+        format!(
+            "SELECT count(*) AS size, {last} AS last, {sample} AS sampled FROM (SELECT 1 AS one FROM {name} LIMIT {}) bounded",
+            MAX_READ + 1
+        )
     });
     let (mut sizes, mut errors) = (Vec::from_iter(sizes), HashMap::new());
     // A table may need a collation or a module that only its application has.
