@@ -50,6 +50,7 @@ const CONVERGENCE: &str = "10s";
 /// How long the data gets to come to rest before the restart, and the programs to clean up after it.
 const REST: Duration = Duration::from_secs(3);
 
+const NO_FAULT: &str = "without a fault";
 const HEADER: &str = "\
 # Learned by `evaluation learn` from two runs without faults. `hunt`, `run` and `replay` check these rules with --rules FILE.
 # Edit or remove what is not a rule of your application. With a line `accept = \"why\"`, a rule no longer fails a hunt.
@@ -159,7 +160,7 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     let run = pool.run(&first, false, None).await;
     pool.learns.set(false);
     let Some(mut run) = run? else { return Ok(None) };
-    warn(&run.outcome);
+    warn(&run.outcome, NO_FAULT);
     let unfinished =
         || Err(run.outcome.undecided.clone().unwrap_or("the run ended before its data was read".to_owned()));
     let Learned { tables, notes, programs } =
@@ -173,7 +174,10 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     let restarting = with_restart(&plain, &programs);
     let Some(second) = pool.run(&restarting, false, None).await? else { return Ok(None) };
     run = second;
-    warn(&run.outcome);
+    warn(
+        &run.outcome,
+        if restarting.faults.is_empty() { NO_FAULT } else { "with no fault but a clean restart" },
+    );
     let all = plain.cluster.data_rules();
     let mut held = Vec::from_iter(all.iter().filter(|rule| result(&run.outcome, rule) == Status::Pass));
     let violated = Vec::from_iter(all.iter().filter(|rule| result(&run.outcome, rule) == Status::Fail));
@@ -243,9 +247,9 @@ fn with_restart(scenario: &Scenario, programs: &[String]) -> Scenario {
     scenario
 }
 
-fn warn(outcome: &Outcome) {
+fn warn(outcome: &Outcome, when: &str) {
     for finding in outcome.findings.iter().filter(|one| one.harm.is_none()) {
-        console::aside(format_args!("warning: without a fault, {}", escape::line(&finding.text)));
+        console::aside(format_args!("warning: {when}, {}", escape::line(&finding.text)));
     }
 }
 
