@@ -45,13 +45,17 @@ pub(super) fn write(file: &Path, origin: Option<&str>, scenario: Option<&Path>) 
         }
         console::print(&format!("{}\n", veil_types::shown(&body)))?;
     }
+    let root = existing.as_deref().and_then(|text| text.parse::<toml::Table>().ok()).unwrap_or_default();
+    let has_data =
+        root.contains_key("database") || root.get("node").is_some_and(|node| node.get("compose").is_some());
+    let next = if has_data { "hunt --learn" } else { "run" };
     let whole = existing.unwrap_or_default() + &text;
     write_whole(path, whole.as_bytes(), if exists { Existing::Replaced } else { Existing::Kept })
         .with_context(|| path.display().to_string())?;
     console::print(&format!("{}\n", path.display()))?;
     notes.iter().for_each(|note| console::aside(note.replace(veil_types::is_unprintable, " ")));
     console::remark(format_args!(
-        "next: `evaluation try {0} --recording {1}`, then `evaluation run {0}`",
+        "next: `evaluation try {0} --recording {1}`, then `evaluation {next} {0}`",
         path.display(),
         file.display()
     ));
