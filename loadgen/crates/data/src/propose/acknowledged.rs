@@ -223,6 +223,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
                 "each successful {request} leaves exactly one row in {}",
                 facts.describe(&one.subset)
             ),
+            exempt: Vec::from_iter(facts.exempt(one.subset.state())),
             tables: &[one.table],
             query: format!(
                 "SELECT {value} AS {name}{counts}\nFROM {}{}",

@@ -58,6 +58,7 @@ fn has_children(context: &Context, link: &Link) -> Option<DataRule> {
         kind: RuleKind::Complete,
         name: &[&parent.table.name, "has", &child.table.name],
         description: format!("each row of {} has {what}", parent.describe(&parents)),
+        exempt: Vec::from_iter(parent.exempt(parents.state())),
         tables: &[link.parent, link.child],
         query: format!("SELECT {selected}\nFROM {}{}", parent.aliased("p"), where_all(&conditions)),
         source,
@@ -91,6 +92,7 @@ fn has_parent(context: &Context, link: &Link) -> Option<DataRule> {
             child.describe(&children),
             parent.table.label()
         ),
+        exempt: Vec::from_iter(child.exempt(children.state())),
         tables: &[link.child, link.parent],
         query: format!(
             "SELECT {selected}\nFROM {}{}",

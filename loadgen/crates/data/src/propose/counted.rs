@@ -196,6 +196,7 @@ fn conserved(context: &Context, table: usize, column: usize, support: usize) -> 
             facts.name(column),
             facts.table.label()
         ),
+        exempt: Vec::new(),
         tables: &[table],
         query: format!("SELECT {total} AS total\nFROM {}", facts.aliased("t")),
         source: None,
@@ -269,6 +270,7 @@ fn adds_up(
             parent.table.label(),
             phrases.join(", and ")
         ),
+        exempt: [table, child].into_iter().filter_map(|one| context.facts[one].exempt(None)).collect(),
         tables: &[table, child],
         query: format!(
             "SELECT {}, {selected}\nFROM {}{joins}{}",

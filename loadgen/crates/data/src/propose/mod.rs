@@ -64,6 +64,8 @@ struct Draft<'a> {
     /// The parts of its name.
     name: &'a [&'a str],
     description: String,
+    /// The rows that its query leaves out.
+    exempt: Vec<String>,
     /// The indexes of the tables that it reads.
     tables: &'a [usize],
     query: String,
@@ -72,7 +74,10 @@ struct Draft<'a> {
 }
 
 impl Context<'_> {
-    fn rule(&self, Draft { kind, name, description, tables, query, source, support }: Draft) -> DataRule {
+    fn rule(
+        &self,
+        Draft { kind, name, description, exempt, tables, query, source, support }: Draft,
+    ) -> DataRule {
         let words = name
             .iter()
             .flat_map(|part| part.split(|c: char| !c.is_alphanumeric() && c != '_'))
@@ -81,7 +86,10 @@ impl Context<'_> {
         tables.dedup();
         DataRule {
             name: Vec::from_iter(words).join("-").chars().take(MAX_NAME).collect(),
-            description,
+            description: match exempt.is_empty() {
+                true => description,
+                false => format!("{description}, apart from {}", exempt.join(" and ")),
+            },
             kind,
             database: self.written.database.label.clone(),
             tables,

@@ -17,6 +17,7 @@ pub(super) fn rules(context: &Context) -> Vec<DataRule> {
 fn rule(context: &Context, table: usize) -> Option<DataRule> {
     let facts = &context.facts[table];
     let (label, mut conditions) = (facts.table.label(), facts.seen("t"));
+    let mut named = None;
     let (name, description, support) = if facts.changes.added.is_empty() && facts.changes.removed.is_empty() {
         let key = facts.table.key();
         let queued = facts.changes.passing.iter().map(|row| {
@@ -40,6 +41,7 @@ fn rule(context: &Context, table: usize) -> Option<DataRule> {
                         != facts.is_in("t", passing[0], &(&passing[0].resting | &passing[0].passing)).as_ref()
                 });
                 conditions.insert(0, only.clone());
+                named = facts.states.iter().position(|state| state.column == passing[0].column);
             }
             several => conditions.insert(0, format!("({})", several.join(" OR "))),
         }
@@ -64,6 +66,7 @@ fn rule(context: &Context, table: usize) -> Option<DataRule> {
         kind: RuleKind::Settles,
         name: &[&facts.table.name, name],
         description,
+        exempt: Vec::from_iter(facts.exempt(named)),
         tables: &Vec::from_iter([table].into_iter().chain((0..context.facts.len()).filter(is_parent))),
         query: format!("SELECT {selected}\nFROM {}{}", facts.aliased("t"), where_all(&conditions)),
         source,

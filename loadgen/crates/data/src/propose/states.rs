@@ -52,6 +52,13 @@ pub(super) struct Subset {
     pub(super) rows: Vec<usize>,
 }
 
+impl Subset {
+    /// The index of the state that selects its rows.
+    pub(super) fn state(&self) -> Option<usize> {
+        self.kind.as_ref().map(|(state, _)| *state)
+    }
+}
+
 /// What is known of a table.
 pub(super) struct Facts<'a> {
     sql: Sql,
@@ -270,6 +277,14 @@ impl<'a> Facts<'a> {
             .iter()
             .filter_map(|state| self.is_in(alias, state, &(&state.resting | &state.passing)))
             .collect()
+    }
+
+    /// The rows that a query leaves out for their states, in words. A sentence may already have `named` one state.
+    pub(super) fn exempt(&self, named: Option<usize>) -> Option<String> {
+        let others = self.states.iter().enumerate().filter(|(index, _)| Some(*index) != named);
+        let limited = others.filter(|(_, state)| self.is_in("t", state, &state.resting).is_some());
+        let names = Vec::from_iter(limited.map(|(_, state)| self.name(state.column))).join(" or ");
+        (!names.is_empty()).then(|| format!("rows of {} whose {names} was not learned", self.table.label()))
     }
 
     /// `status is new or open`.

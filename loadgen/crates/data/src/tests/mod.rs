@@ -102,16 +102,16 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
         described,
         [
             r"balance of accounts rises with the sum of amount over its rows in it's; a \charge",
-            r"each row of orders has a row in it's; a \charge",
-            "each row of orders has a row in order_meta for each of 2 values of meta_key",
+            r"each row of orders has a row in it's; a \charge, apart from rows of orders whose status was not learned",
+            "each row of orders has a row in order_meta for each of 2 values of meta_key, apart from rows of orders whose status was not learned",
             r"each row of orders has at most one row in it's; a \charge",
-            "each row of orders has at most one row in order_meta for each meta_key",
+            "each row of orders has at most one row in order_meta for each meta_key, apart from rows of order_meta whose meta_key was not learned",
             "each row of orders whose status is paid has a row in shipments",
-            "each successful order leaves exactly one row in orders",
+            "each successful order leaves exactly one row in orders, apart from rows of orders whose status was not learned",
             "no row stays in orders whose status is new",
             "no row stays in outbox",
-            "no two rows of orders have the same item_id and seat",
-            "stock of items falls with the number of its rows in orders",
+            "no two rows of orders have the same item_id and seat, apart from rows of orders whose status was not learned",
+            "stock of items falls with the number of its rows in orders, apart from rows of orders whose status was not learned",
         ]
     );
     let file = learned.tables.to_string();
