@@ -8,7 +8,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use veil_env::network::bind;
+use tokio::net::TcpSocket;
 use veil_types::Member;
 
 use crate::systems::SystemError;
@@ -80,7 +80,9 @@ impl Allocator {
         let address = (Ipv4Addr::LOCALHOST, port).into();
         if !starts_block {
             // Without listening: a child process that is just starting would keep the port from its server.
-            return (self.owns_block && bind(address, false).is_ok()).then_some(port);
+            // Without SO_REUSEADDR, which a server may not set: closed connections then keep the port for a minute.
+            let is_free = || TcpSocket::new_v4().and_then(|socket| socket.bind(address)).is_ok();
+            return (self.owns_block && is_free()).then_some(port);
         }
         let claim = TcpListener::bind(address).ok();
         self.owns_block = claim.is_some();
@@ -119,6 +121,17 @@ mod tests {
         let (mut one, mut other) = (Allocator::new(7), Allocator::new(7));
         let ports = [one.take(6), other.take(60), one.take(60)].concat();
         assert_eq!(ports.iter().collect::<BTreeSet<_>>().len(), 126);
+    }
+
+    #[test]
+    fn a_port_that_closed_connections_still_hold_is_left_out() {
+        let mut ports = Allocator::new(11);
+        let used = ports.take(1)[0] + 1;
+        let server = TcpListener::bind((Ipv4Addr::LOCALHOST, used)).unwrap();
+        let client = std::net::TcpStream::connect(server.local_addr().unwrap()).unwrap();
+        // The end that closes first stays in TIME_WAIT.
+        drop((server.accept().unwrap(), client, server));
+        assert_ne!(ports.take(1), [used]);
     }
 
     #[test]
