@@ -25,6 +25,7 @@ OPTIONS = [
 
 async def create_app() -> web.Application:
     broker = await connect_broker()
+    announcing: set[asyncio.Task[None]] = set()
     # The messages are JSON, so that no code has to be generated.
     call = grpc.aio.insecure_channel("bank:50051", OPTIONS).unary_unary("/checkout.Bank/Charge")
 
@@ -39,12 +40,22 @@ async def create_app() -> web.Application:
                 return True
         return False
 
+    async def announce(order: str) -> None:
+        """Tries until the broker has it. The ID makes the broker drop a repeat."""
+        while True:
+            with suppress(BrokerError, asyncio.TimeoutError):
+                await broker.publish("orders.paid", order.encode(), timeout=0.5, headers={"Nats-Msg-Id": order})
+                return
+            await asyncio.sleep(0.5)
+
     async def place_order(_: web.Request) -> web.Response:
         order = uuid.uuid4().hex[:12]
         if not await charge(order):
             return web.json_response("try again", status=503)
-        with suppress(BrokerError, asyncio.TimeoutError):
-            await broker.publish("orders.paid", order.encode(), timeout=0.5, headers={"Nats-Msg-Id": order})
+        task = asyncio.create_task(announce(order))
+        announcing.add(task)
+        task.add_done_callback(announcing.discard)
+        await asyncio.wait([task], timeout=0.5)
         return web.json_response({"order": order}, status=201)
 
     async def health(_: web.Request) -> web.Response:
