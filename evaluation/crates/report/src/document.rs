@@ -99,6 +99,16 @@ impl Document {
         self.html(&Html::from_already_escaped_const("</div>"));
     }
 
+    /// Lines of a log or a command, as they are.
+    pub fn code(&mut self, lines: &[String]) {
+        let text = || String::from_iter(lines.iter().map(|text| line(text) + "\n"));
+        match self.format {
+            Format::Terminal => self.block(&text()),
+            Format::Markdown => self.block(&crate::markdown::block(lines)),
+            Format::Html => self.html(&html! { pre { (text()) } }),
+        }
+    }
+
     /// A table. Screen readers announce the `label`.
     pub fn table(&mut self, label: &str, table: &Table) {
         match self.format {

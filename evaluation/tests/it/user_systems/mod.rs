@@ -24,6 +24,7 @@ mod models;
 mod operator;
 mod overlaps;
 mod polled_leader;
+mod probes;
 mod recordings;
 mod recovery;
 mod resources;

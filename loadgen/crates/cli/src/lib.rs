@@ -332,7 +332,10 @@ pub fn before_exit() {
 }
 
 /// The tokio runtime of a run or of a load generator.
-pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+///
+/// # Errors
+/// If its threads cannot be started.
+pub fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .thread_name("load")

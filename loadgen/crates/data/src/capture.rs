@@ -37,7 +37,8 @@ pub(crate) struct Changes {
     pub(crate) passing: Vec<Row>,
 }
 
-type Selection = Result<String, String>;
+/// The query of a table's rows, or why it has none.
+pub(crate) type Selection = Result<String, String>;
 
 /// A database since the start of a load.
 pub(crate) struct Capture {
@@ -79,10 +80,15 @@ fn hash(table: usize, line: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// Selects the beginning of each value as text. The table is `t`.
-fn select(sql: Sql, table: &Table) -> String {
+/// Selects all rows of a table, which the query calls `t`.
+pub(crate) fn select(sql: Sql, table: &Table) -> String {
+    format!("SELECT {} FROM {} t", values(sql, table, "t"), sql.table(table))
+}
+
+/// The beginning of each value of the row `alias`, as text.
+pub(crate) fn values(sql: Sql, table: &Table, alias: &str) -> String {
     let values = table.columns.iter().enumerate().map(|(index, column)| {
-        let name = sql.readable("t", column);
+        let name = sql.readable(alias, column);
         let value = match column.kind {
             Type::Other => "NULL".to_owned(),
             Type::Text => format!("substr({}, 1, {})", sql.text(&name), Write::MAX_VALUE),
@@ -91,7 +97,7 @@ fn select(sql: Sql, table: &Table) -> String {
         };
         format!("{value} AS c{index}")
     });
-    format!("SELECT {} FROM {} t", Vec::from_iter(values).join(", "), sql.table(table))
+    Vec::from_iter(values).join(", ")
 }
 
 /// The column of a table's key, if that is a single number.
@@ -115,7 +121,7 @@ fn created(sql: Sql, table: &Table) -> Option<String> {
 impl Capture {
     /// Reads the rows before the load.
     pub(crate) async fn begin(client: Client<'_>, tables: Vec<Table>) -> Result<Self> {
-        let queries = plan(client, &tables).await?;
+        let queries = plan(client, &tables, MAX_READ).await?;
         let (spool, passing) = (tempfile::tempfile()?, Kept::new(client.database.engine, tables.len()));
         let (mut before, mut writer, mut written) = (HashMap::new(), BufWriter::new(&spool), Ok(()));
         read(client, &queries, |table, line| {
@@ -188,8 +194,8 @@ impl Capture {
     }
 }
 
-/// The query of each table. The smaller ones are read whole.
-async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
+/// The query of each table. The smallest tables are read whole, up to `most` rows in all.
+pub(crate) async fn plan(client: Client<'_>, tables: &[Table], most: usize) -> Result<Vec<Selection>> {
     let sql = client.sql();
     let sizes = tables.iter().map(|table| {
         let name = sql.table(table);
@@ -199,7 +205,7 @@ async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
         let sample = format!("(SELECT count(*) FROM ({} LIMIT 1) sample)", select(sql, table));
         format!(
             "SELECT count(*) AS size, {last} AS last, {sample} AS sampled FROM (SELECT 1 AS one FROM {name} LIMIT {}) bounded",
-            MAX_READ + 1
+            most + 1
         )
     });
     let (mut sizes, mut errors) = (Vec::from_iter(sizes), HashMap::new());
@@ -216,7 +222,7 @@ async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
     let cell = |table: usize, column: usize| sizes[table].first()?.get(column)?.as_ref()?.parse::<i64>().ok();
     let mut order = Vec::from_iter(0..tables.len());
     order.sort_by_key(|table| cell(*table, 0));
-    let (mut queries, mut left) = (vec![Ok(String::new()); tables.len()], MAX_READ as i64);
+    let (mut queries, mut left) = (vec![Ok(String::new()); tables.len()], most as i64);
     for table in order {
         left -= cell(table, 0).unwrap_or(0);
         let all = select(sql, &tables[table]);
@@ -231,7 +237,7 @@ async fn plan(client: Client<'_>, tables: &[Table]) -> Result<Vec<Selection>> {
 }
 
 /// Passes on each row with the index of its table.
-async fn read(
+pub(crate) async fn read(
     client: Client<'_>,
     queries: &[Selection],
     mut each: impl FnMut(usize, &[u8]) + Send,

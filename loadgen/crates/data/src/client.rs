@@ -115,6 +115,12 @@ impl Client<'_> {
         Sql(self.database.engine)
     }
 
+    /// Whether this is a server in one of the run's containers. The user's own client may connect to a server outside of the run.
+    pub(crate) fn is_own_server(self) -> bool {
+        let Database { engine, command, env, .. } = self.database;
+        command.is_empty() && env.is_empty() && *engine != Engine::Sqlite
+    }
+
     /// The rows of each query.
     pub(crate) async fn rows(self, queries: &[String]) -> Result<Vec<Vec<Row>>> {
         let (mut all, engine) = (vec![Vec::new(); queries.len()], self.database.engine);

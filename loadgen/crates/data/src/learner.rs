@@ -3,7 +3,7 @@
 use std::{io, ops::Range, path::Path, time::Duration};
 
 use loadgen_record::quantity::counted;
-use loadgen_scenario::rules::{DataRule, Database, Engine, MAX_RULES};
+use loadgen_scenario::rules::{DataRule, Database, MAX_RULES};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use toml::Table;
@@ -92,13 +92,11 @@ impl Learner {
     }
 
     async fn capture(&mut self, client: Client<'_>) -> Result<Option<(Capture, Range<i64>)>> {
-        let (tables, Database { label, command, env, engine, .. }) =
-            (catalog::read(client).await?, client.database);
+        let (tables, label) = (catalog::read(client).await?, &client.database.label);
         if tables.is_empty() {
             return Ok(None);
         }
-        // The user's own client may connect to a server outside of the run.
-        let is_own = self.is_private && command.is_empty() && env.is_empty() && *engine != Engine::Sqlite;
+        let is_own = self.is_private && client.is_own_server();
         let ids = match if is_own { catalog::separate_sequences(client).await } else { Ok(0..0) } {
             Ok(ids) => ids,
             Err(error) => {

@@ -3,6 +3,8 @@
 //! A [`Learner`] compares the rows before and after a load without faults, and proposes what held. A [`Checker`] runs the
 //! queries of such rules whenever the system has come to rest. The idea is that of Daikon, Acto and Sieve.
 //!
+//! For probes, a [`Tracker`] gives the [`Effect`] of a single request, and an [`Expectation`] judges that effect.
+//!
 //! Servers are read through their own command-line clients, so that no port has to be open and no password known.
 
 mod capture;
@@ -10,12 +12,16 @@ mod catalog;
 mod checker;
 mod client;
 mod discover;
+mod effect;
+mod expectation;
+mod journal;
 mod learner;
 mod propose;
 mod schema;
 mod sql;
 #[cfg(test)]
 mod tests;
+mod tracker;
 mod violations;
 mod writes;
 
@@ -30,7 +36,10 @@ use loadgen_scenario::{rules::Database, template::Template};
 
 pub use self::{
     checker::{Checker, Patience},
+    effect::Effect,
+    expectation::{Deviation, Expectation, Judgement},
     learner::{Learned, Learner},
+    tracker::{Snapshot, Tracker},
     violations::Violation,
 };
 

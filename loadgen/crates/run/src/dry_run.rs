@@ -1,4 +1,4 @@
-//! A user's own system, started for single requests instead of a load. `try` uses it.
+//! A user's own system, started for single requests instead of a load. `try` and probes use it.
 
 use std::{
     path::PathBuf,
@@ -30,9 +30,9 @@ pub struct DryRun {
     pub cluster: Arc<dyn Cluster>,
     /// The times of calls are relative to this.
     pub start: Instant,
-    started: SystemTime,
-    system: StartedUserSystem,
-    calls: Option<Calls>,
+    pub(crate) started: SystemTime,
+    pub(crate) system: StartedUserSystem,
+    pub(crate) calls: Option<Calls>,
     folder: PathBuf,
 }
 

@@ -4,6 +4,7 @@
 //! within this process, or from several that a [`Launcher`](loadgen_cluster::pool::Launcher) starts. Their recordings are merged, so that the run
 //! directory does not depend on their number.
 
+pub mod atomicity;
 mod audit;
 mod available;
 mod calls;

@@ -29,6 +29,7 @@ use tokio::{
 
 pub(crate) use self::interrupt::{Interrupted, Interrupts};
 use self::reply::ErrorReply;
+pub(crate) use self::reply::stop_with_parent;
 pub use self::reply::{options, record, reply};
 
 /// The interval between the signals that end a child. At the second one, a run removes its nodes and mounts, and exits.

@@ -39,8 +39,8 @@ pub fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<R
     Ok(RunOptions::new(scenario, name, out, std::env::current_exe()?))
 }
 
-/// Makes a run, which stops if the parent dies. Returns the run directory.
-pub fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
+/// Sends this process a `SIGTERM` once its parent has died.
+pub(crate) fn stop_with_parent() {
     // The kernel's death signal may come once for each thread of the parent, and a second signal skips the clean-up.
     let parent = getppid();
     std::thread::spawn(move || {
@@ -49,6 +49,11 @@ pub fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<Pat
         }
         kill_process(getpid(), Signal::TERM)
     });
+}
+
+/// Makes a run, which stops if the parent dies. Returns the run directory.
+pub fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
+    stop_with_parent();
     match execute(options, reseed) {
         Ok(recorded) if !recorded.stopped => Ok(recorded.folder),
         Ok(_) | Err(Failure::Interrupted) => anyhow::bail!("the run was stopped by a signal"),

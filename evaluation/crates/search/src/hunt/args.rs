@@ -29,8 +29,8 @@ pub struct HuntArgs {
     /// Use the whole time, and report each distinct finding, instead of stopping at the first.
     #[arg(long, conflicts_with = "abort_on_fail")]
     pub(crate) keep_going: bool,
-    /// First learn rules from the system's databases, as `evaluation learn` does, and check those too. That is not part
-    /// of --time-limit.
+    /// Check the system's databases: first probe whether each request is all or nothing, for up to another --time-limit. Then
+    /// learn rules, as `evaluation learn` does, and check those under load.
     #[arg(long)]
     pub(crate) learn: bool,
     /// How long to shrink and repeat each finding; 0s for not at all. By default, three times as long as its trial takes

@@ -12,10 +12,11 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Instant,
+    time::{Instant, SystemTime},
 };
 
 use crate::child;
+use anyhow::Context as _;
 use clap::Args;
 use evaluation_analysis::{
     assessment::{Assessment, assess},
@@ -25,10 +26,12 @@ use loadgen_cli::{
     Failure, Reseed,
     control::{add_control, may_need_control},
 };
+use loadgen_console::signals::Stops;
 use loadgen_judge::control;
 use loadgen_record::{properties::Property, read::RunDirectory};
 use loadgen_run::{
     Retention, RunOptions,
+    atomicity::{self, Order},
     live::DisplayMode,
     search::{Learned, Search, Status, Terms},
 };
@@ -91,6 +94,9 @@ pub struct AttemptArgs {
     /// Learn such rules.
     #[arg(long)]
     learn: bool,
+    /// Make probes instead of a load: their [`Order`], as JSON.
+    #[arg(long, value_parser = |text: &str| serde_json::from_str::<Order>(text))]
+    probes: Option<Order>,
 }
 
 /// What a run tells its hunt before it has an outcome.
@@ -98,6 +104,8 @@ pub struct AttemptArgs {
 pub(crate) enum Message {
     /// A warning for the user.
     Notice(String),
+    /// What the probes are doing.
+    Progress(String),
     /// The system works. The answer is a line with the next trial as a scenario, or `null`, and the present [`Terms`].
     Steady(Box<Status>),
     /// The first fault of that trial has been injected.
@@ -262,6 +270,26 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     outcome
 }
 
+fn make_probes(mut options: RunOptions, order: &Order, parent: &Parent) -> anyhow::Result<Outcome> {
+    child::stop_with_parent();
+    let system =
+        options.scenario.cluster.user_system().context("only your own system can be probed")?.clone();
+    options.out = loadgen_run::make_folder(&options.out, &options.name, SystemTime::now())?;
+    options.retention = Retention::Remove;
+    // If the hunt has ended, so will this process.
+    let tell = |text| _ = parent.send(&Message::Progress(text));
+    let probed = loadgen_cli::runtime()?.block_on(async {
+        let mut stops = Stops::listen()?;
+        tokio::select! {
+            probed = atomicity::probe(&options, &system, order, &tell) => Ok(probed?),
+            // Dropping the probes ends their system.
+            _ = stops.next() => anyhow::bail!("the probes were stopped by a signal"),
+        }
+    })?;
+    let folder = options.out.file_name().unwrap_or_default().into();
+    Ok(Outcome { folder, probed: Some(probed), ..Outcome::default() })
+}
+
 fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     let usual = child::options(&args.scenario, args.scenario.with_file_name(""), args.prepared);
     let usual = usual.map_err(|error| HuntError::Run(error.into()))?;
@@ -289,6 +317,9 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     loadgen_console::listen(Box::new(move |line| {
         _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)));
     }));
+    if let Some(order) = &args.probes {
+        return make_probes(usual, order, &parent).map_err(|error| HuntError::Run(error.into()));
+    }
     let mut options = RunOptions {
         retention: Retention::keep_if(args.keep_data),
         flush: false,

@@ -56,12 +56,13 @@ struct Hunt<'a> {
     undecided: Option<Judged>,
 }
 
-/// Searches, and shrinks what was found.
-pub(crate) async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> Result<Summary> {
+/// Searches, and shrinks what was found. The result also has what was `probed` before.
+pub(crate) async fn hunt(args: &HuntArgs, request: Request, probed: Summary, pool: &Pool) -> Result<Summary> {
     let (began, base) = (Instant::now(), &request.base);
     let (jobs, page) = (Jobs::new(args.common.jobs, base), page::path(&args.common.run, base.seed));
     let inventory = loadgen_run::on_this_machine(&base.cluster, &std::env::current_exe()?).await;
     let mut search = Search::new(request, args.faults.clone(), inventory)?;
+    (search.summary.probes, search.summary.findings.all) = (probed.probes, probed.findings.all);
     search.summary.page = args.keep_going.then_some(page);
     pool.tolerated.replace(search.summary.findings.tolerated());
     pool.tolerated_after.replace(search.summary.findings.tolerated_after());

@@ -30,6 +30,11 @@ pub(crate) struct FaultArgs {
 }
 
 impl FaultArgs {
+    /// Whether the options leave out this type of fault.
+    pub(crate) fn excludes(&self, name: &String) -> bool {
+        self.exclude.contains(name) || !(self.only.is_empty() || self.only.contains(name))
+    }
+
     /// The faults to inject, and why each of the others is left out.
     pub(crate) fn choose(
         &self,
@@ -53,9 +58,7 @@ impl FaultArgs {
                 false => inventory.common_obstacle(&kind).map(|obstacle| obstacle.to_string()),
             };
             let reason = match obstacle.as_deref() {
-                _ if self.exclude.contains(&name) || (!self.only.is_empty() && !is_asked) => {
-                    Some("excluded by an option")
-                }
+                _ if self.excludes(&name) => Some("excluded by an option"),
                 Some(why) if is_asked => return Err(HuntError::CannotInject(name, why.to_owned())),
                 Some(_) if cluster.nodes < kind.properties().least_nodes && !cluster.is_running() => {
                     Some("there are too few nodes")

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use evaluation_report::ci;
 use loadgen_record::properties::Harm;
+use loadgen_run::atomicity::{Broken, Judgement};
 use loadgen_scenario::{Accepted, Fault};
 use serde::Serialize;
 
@@ -50,6 +51,9 @@ pub(crate) struct Entry {
     pub(crate) smallest: Option<Smallest>,
     /// The trial after which it first showed, if that is known.
     pub(crate) trial: Option<String>,
+    /// The probe that has found it, if it was not found under load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) probe: Option<Broken>,
     /// The faults of that trial.
     #[serde(skip)]
     triggers: BTreeSet<Trigger>,
@@ -78,6 +82,24 @@ pub(crate) struct Smallest {
 pub(crate) struct Reproduction {
     pub(crate) failed: u32,
     pub(crate) runs: u32,
+}
+
+impl From<Broken> for Entry {
+    fn from(broken: Broken) -> Self {
+        let is_half_done = broken.deviation.judgement == Judgement::HalfDone;
+        Self {
+            signature: broken.signature.clone(),
+            text: broken.text(),
+            harm: Some(if is_half_done { Harm::Inconsistent } else { Harm::Acknowledged }),
+            runs: 1,
+            seconds: broken.span_s.1,
+            accepted: broken.accepted.clone(),
+            caveat: (broken.runs == 1)
+                .then(|| "the request no longer worked after it, so the probe was not repeated".to_owned()),
+            probe: Some(broken),
+            ..Self::default()
+        }
+    }
 }
 
 impl Findings {

@@ -260,6 +260,12 @@ fn writes(system: &UserSystem, name: &str) -> bool {
     system.client.flow(name).map_or_else(|| may_write(name), |flow| flow.requests().any(may_write))
 }
 
+/// The changes that give a run its own copy of all data, whose sequences it moves, and remove the user's checks.
+pub(crate) fn private_and_unchecked(system: &UserSystem) -> Vec<ScenarioChange> {
+    let removed = ["check", "rule"].map(|key| ScenarioChange { edit: Edit::Remove, ..change(key, false) });
+    removed.into_iter().chain(system.shares_data().then(|| change("node.external", "copy"))).collect()
+}
+
 /// The scenario of the first or the second copy. Each has another mix and seed, and neither has the user's own checks.
 fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Scenario> {
     let Some(system) = base.cluster.user_system() else {
@@ -311,13 +317,11 @@ fn without_faults(base: &Scenario, has_duration: bool, copy: usize) -> Result<Sc
         // Requests that overlap least show best what the application means to do.
         scenario.load.arrival = Arrival::Constant;
     }
-    let removed = |key: &str| ScenarioChange { edit: Edit::Remove, ..change(key, false) };
-    let mut changes = vec![removed("check"), removed("rule")];
+    let mut changes = private_and_unchecked(system);
     let flows = system.client.flows.iter().filter(|(_, flow)| !flow.is_once);
     changes.extend(
         flows.map(|(name, flow)| change(&format!("client.flows.{name}.abandon"), flow.abandon.max(ABANDON))),
     );
     changes.extend((copy == 1).then(|| change("client.timeouts.convergence", CONVERGENCE)));
-    changes.extend(system.shares_data().then(|| change("node.external", "copy")));
     Ok(Scenario::parse_changed(&scenario.to_toml(), "the scenario", &changes)?)
 }

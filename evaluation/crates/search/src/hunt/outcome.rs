@@ -21,7 +21,7 @@ use loadgen_record::{
     read::{Operation, RunDirectory},
     trials::{State, TrialRecord},
 };
-use loadgen_run::search::Learned;
+use loadgen_run::{atomicity::Probed, search::Learned};
 use loadgen_scenario::{NodeResource, OutcomeKind, Target, fault::ProcessState};
 use serde::{Deserialize, Serialize};
 
@@ -94,6 +94,8 @@ pub(crate) struct Outcome {
     pub(crate) absences: Absences,
     /// The rules that it was to learn, or why there are none.
     pub(crate) learned: Option<Result<Learned, String>>,
+    /// What it has shown, if it made probes instead of a load.
+    pub(crate) probed: Option<Probed>,
 }
 
 impl Outcome {

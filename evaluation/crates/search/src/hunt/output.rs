@@ -37,7 +37,8 @@ pub(crate) fn save(
 ) -> Result<()> {
     let entry = &mut findings.all[index];
     let Reproduction { failed, runs } = reproduction;
-    let finding = Some(Reproduces { signature: entry.signature.clone(), failed, runs });
+    let (request, probe) = entry.probe.as_ref().map(|one| (one.request.clone(), one.probe.clone())).unzip();
+    let finding = Some(Reproduces { signature: entry.signature.clone(), failed, runs, request, probe });
     let hunt = HuntSettings { finding, accept: findings.accept.clone(), ..HuntSettings::default() };
     let text = format!(
         "# Found by `evaluation hunt`. `evaluation replay {LEAST}` repeats it.\n{}\n{}",
@@ -45,7 +46,8 @@ pub(crate) fn save(
         toml::to_string(&BTreeMap::from([("hunt", hunt)]))?
     );
     Folder::open(&folder)?.put(LEAST, text.as_bytes())?;
-    let faults = scenario.faults.iter().map(|fault| describe(fault, &scenario.cluster)).collect();
+    let faults = scenario.faults.iter().map(|fault| describe(fault, &scenario.cluster));
+    let faults = faults.chain(entry.probe.iter().map(|one| one.probe.clone())).collect();
     entry.smallest = Some(Smallest { scenario: folder.join(LEAST), faults, shrunk_from, reproduction });
     entry.folder = Some(folder);
     Ok(())

@@ -14,7 +14,10 @@ use evaluation_report::Folder;
 use loadgen_cli::RunArgs;
 use loadgen_console::signals::Stops;
 use loadgen_record::file;
-use loadgen_run::search::{Status, Terms};
+use loadgen_run::{
+    atomicity::Order,
+    search::{Status, Terms},
+};
 use loadgen_scenario::Scenario;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -116,6 +119,8 @@ pub(crate) struct Pool {
     pub(crate) is_prepared: Cell<bool>,
     /// Whether runs learn rules for data.
     pub(crate) learns: Cell<bool>,
+    /// The probes that runs make instead of a load.
+    pub(crate) probes: RefCell<Option<Order>>,
     /// Whether they go on after such a rule is violated.
     pub(crate) keeps_going: Cell<bool>,
     /// Whether the user has ended the hunt.
@@ -152,6 +157,7 @@ impl Pool {
             unusable: RefCell::default(),
             is_prepared: Cell::new(false),
             learns: Cell::new(false),
+            probes: RefCell::default(),
             keeps_going: Cell::new(false),
             is_interrupted: Cell::new(false),
             cancelled: watch::Sender::new(false),
@@ -209,6 +215,7 @@ impl Pool {
                         loadgen_console::aside(loadgen_record::read::escape::lines(&line));
                     }
                 }
+                Message::Progress(line) => loadgen_console::remark(loadgen_record::read::escape::line(&line)),
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
                 Message::Control(finding) => {
                     chooser.iter_mut().for_each(|chooser| chooser.hear_control(finding.clone()));
@@ -249,6 +256,9 @@ impl Pool {
         if let Some(chooser) = &chooser {
             command.args(["--ask", "--terms", &serde_json::to_string(&chooser.terms())?]);
             command.args(chooser.exit_control().map(|most| format!("--exit-control={}", most.as_secs_f64())));
+        }
+        if let Some(order) = &*self.probes.borrow() {
+            command.args(["--probes", &serde_json::to_string(order)?]);
         }
         command.args(self.peeks.get().then_some("--peek"));
         command

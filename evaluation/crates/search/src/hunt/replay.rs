@@ -10,10 +10,11 @@ use std::{
 use clap::Args;
 
 use crate::batch::{LEAST, Runs, parse_limit};
-use evaluation_report::terminal::Detail;
+use evaluation_report::{file, terminal::Detail};
 use loadgen_judge::search;
 use loadgen_record::{quantity::counted, read::escape};
-use loadgen_scenario::{Fault, Reproduces, Scenario};
+use loadgen_run::atomicity::{Broken, Order};
+use loadgen_scenario::{Accepted, Fault, Reproduces, Scenario};
 use serde::Serialize;
 
 use crate::hunt::{
@@ -23,6 +24,7 @@ use crate::hunt::{
     jobs::Jobs,
     output::Conclusion,
     pool::{Pool, STOPPED},
+    probe_report, probes,
 };
 
 /// How likely it may be that a bug which is still there passes all runs.
@@ -67,6 +69,9 @@ struct Replay {
     folder: Option<PathBuf>,
     /// A violation that may not be the system's. No later run clears it.
     doubt: Option<String>,
+    /// The failure, if a probe has found it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    probe: Option<Broken>,
 }
 
 /// How many runs must pass. The rate is itself uncertain, so this applies Laplace's rule of succession to each run.
@@ -96,14 +101,21 @@ pub fn replay(mut args: ReplayArgs, detail: Detail) -> Result<ExitCode, HuntErro
         ..Replay::default()
     };
     let pool = Pool::new(&args.common.run)?;
-    pool.block_on(replay.run(&args, &scenario, &Findings::new(hunt.accept), &pool))?;
+    match replay.finding.clone().filter(|finding| finding.request.is_some()) {
+        Some(finding) => pool.block_on(replay.probe(&args, &scenario, finding, hunt.accept, &pool))?,
+        None => pool.block_on(replay.run(&args, &scenario, &Findings::new(hunt.accept), &pool))?,
+    }
     let Replay { passed, needed, undecided, .. } = replay;
     let stopped = pool.is_interrupted.get().then(|| STOPPED.to_owned());
-    let given_up = stopped.or_else(|| replay.is_futile().then(|| format!("{undecided} runs were undecided")));
+    let futile = || match replay.is_probe() {
+        true => replay.undecided_reason.clone(),
+        false => replay.is_futile().then(|| format!("{undecided} runs were undecided")),
+    };
+    let given_up = stopped.or_else(futile);
     let (failure, doubt) = (replay.signature.as_deref(), replay.doubt.as_deref());
     let (verdict, reason) = search::Replay { failure, doubt, passed, needed, given_up }.verdict();
     let success = format!("the finding did not occur in {}", counted(passed.into(), "run"));
-    let failure = replay.folder.as_deref().zip(replay.signature.as_deref());
+    let failure = replay.folder.as_deref().zip(replay.signature.as_deref()).filter(|_| !replay.is_probe());
     Conclusion { verdict, reason, success, failure, cases: Vec::new() }.print(
         &args.common,
         ("replay", &replay),
@@ -112,6 +124,39 @@ pub fn replay(mut args: ReplayArgs, detail: Detail) -> Result<ExitCode, HuntErro
 }
 
 impl Replay {
+    fn is_probe(&self) -> bool {
+        self.finding.as_ref().is_some_and(|finding| finding.request.is_some())
+    }
+
+    /// A fix may have moved the call of the finding, so it has to pass all probes of the request. These do not depend on luck.
+    async fn probe(
+        &mut self,
+        args: &ReplayArgs,
+        scenario: &Scenario,
+        Reproduces { request, probe: first, .. }: Reproduces,
+        accept: Vec<Accepted>,
+        pool: &Pool,
+    ) -> Result<()> {
+        self.needed = args.runs.unwrap_or(1);
+        let order = Order { time_limit: args.time_limit, accept, request, first, ..Order::default() };
+        while self.passed < self.needed {
+            let mut summary = probes::make(&args.common.run, scenario, &order, pool).await?;
+            if let Some(entry) = summary.findings.failures().next() {
+                (self.signature, self.folder) = (Some(entry.signature.clone()), entry.folder.clone());
+                self.probe.clone_from(&entry.probe);
+                break;
+            }
+            let Some(probed) = summary.probes.take() else { break };
+            if probed.probes == 0 || probed.left > 0 || probed.is_cut_short {
+                self.undecided += 1;
+                self.undecided_reason = Some(probed.unchecked.join("; ")).filter(|why| !why.is_empty());
+                break;
+            }
+            self.passed += 1;
+        }
+        Ok(())
+    }
+
     fn is_futile(&self) -> bool {
         self.undecided >= MIN_RUNS + 2 * self.passed
     }
@@ -213,12 +258,17 @@ impl fmt::Display for Replay {
             "replay",
             &format!("{failed} failed, {passed} passed, {undecided} undecided; a fix has to pass {needed}"),
         )?;
-        if let Some(Reproduces { signature, failed, runs }) = &self.finding {
+        if let Some(Reproduces { signature, failed, runs, .. }) = &self.finding {
             let rate = (*runs > 0).then(|| format!(", which the hunt reproduced in {failed} of {runs}"));
             row("looked for", &format!("{signature}{}", rate.unwrap_or_default()))?;
             if let Some(other) = self.signature.as_ref().filter(|other| *other != signature) {
                 row("but found", other)?;
             }
+        }
+        if let Some((broken, folder)) = self.probe.as_ref().zip(self.folder.as_ref()) {
+            row("finding", &broken.text())?;
+            probe_report::lines(broken).iter().try_for_each(|line| row("", line))?;
+            row("report", &folder.join(file::MARKDOWN).display().to_string())?;
         }
         self.undecided_reason.iter().try_for_each(|why| row("undecided", why))
     }

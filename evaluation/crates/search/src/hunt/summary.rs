@@ -17,6 +17,7 @@ use loadgen_record::{
     quantity::counted,
     read::escape,
 };
+use loadgen_run::atomicity::Probed;
 use loadgen_scenario::Fault;
 use serde::Serialize;
 
@@ -27,6 +28,7 @@ use crate::hunt::{
     findings::{Findings, Reproduction, Smallest},
     growth::Suspicion,
     outcome::{Hit, Outcome},
+    probe_report,
     properties::Totals,
 };
 
@@ -77,6 +79,9 @@ pub(crate) struct Summary {
     pub(crate) shard: Option<String>,
     pub(crate) call_points: CallCoverage,
     pub(crate) absences: Absences,
+    /// What the probes have covered. Its `broken` has only the states to review.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) probes: Option<Probed>,
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
@@ -159,6 +164,7 @@ impl Summary {
             count => format!("nothing was found but {}", counted(count, "accepted finding")),
         };
         let mut parts = vec![format!("{result}, with {}", counted(self.faults.values().sum(), "fault"))];
+        parts.extend(self.probes.iter().filter(|one| one.probes > 0).map(|one| counted(one.probes, "probe")));
         if let (tried, all) = self.coverage.types()
             && tried < all
         {
@@ -187,12 +193,17 @@ impl Summary {
 
     pub(crate) fn totals(&self) -> String {
         let shard = self.shard.as_ref().map(|shard| format!(", shard {shard}")).unwrap_or_default();
-        format!("{:.0} s with seed {}{shard}: {}", self.seconds, self.seed, self.counts())
+        let counts = match &self.probes {
+            Some(probed) if self.operations == 0 => counted(probed.probes, "probe"),
+            _ => self.counts(),
+        };
+        format!("{:.0} s with seed {}{shard}: {counts}", self.seconds, self.seed)
     }
 
     /// What else a reader needs to weigh the result, as labels and texts.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
-        let mut rows = Vec::from_iter(self.call_points.describe().map(|text| ("calls", text)));
+        let mut rows = self.probes.as_ref().map(probe_report::remarks).unwrap_or_default();
+        rows.extend(self.call_points.describe().map(|text| ("calls", text)));
         for doubt in &self.doubts.0 {
             match doubt.resolution {
                 Resolution::Open => rows.push(("in doubt", doubt.text.clone())),
@@ -287,6 +298,9 @@ impl fmt::Display for Summary {
             let label = if entry.accepted.is_some() { "accepted" } else { "finding" };
             row("", "")?;
             row(label, &entry.text)?;
+            for line in entry.probe.iter().flat_map(probe_report::lines) {
+                row("", &line)?;
+            }
             entry.harm.iter().try_for_each(|harm| row("harm", harm.label()))?;
             entry.trial.iter().try_for_each(|trial| row("trial", trial))?;
             row("signature", &entry.signature)?;
@@ -300,6 +314,7 @@ impl fmt::Display for Summary {
                 continue;
             };
             match faults.len() {
+                _ if entry.probe.is_some() => row("smallest", "one request, and one fault")?,
                 count if count > *shrunk_from => {
                     row("smallest", &format!("{count} faults, which repeat its trial"))?;
                 }

@@ -6,7 +6,7 @@ mod acknowledged;
 mod complete;
 mod counted;
 mod links;
-mod names;
+pub(crate) mod names;
 mod settles;
 mod states;
 mod unique;

@@ -11,7 +11,7 @@ pub(super) fn words(name: &str) -> Vec<String> {
 }
 
 /// Whether a word of a name is in a list that spaces separate.
-pub(super) fn has_word(name: &str, list: &str) -> bool {
+pub(crate) fn has_word(name: &str, list: &str) -> bool {
     words(name).iter().any(|word| list.split(' ').any(|listed| listed == word))
 }
 
@@ -48,7 +48,7 @@ pub(super) fn refers_to(column: &str, table: &str) -> bool {
 }
 
 /// Whether a table has rows that expire, or that a correct retry writes again.
-pub(super) fn is_transient(table: &str) -> bool {
+pub(crate) fn is_transient(table: &str) -> bool {
     let words = words(table);
     let singular = |word: &String| word.strip_suffix('s').unwrap_or(word).to_owned();
     match &Vec::from_iter(words.iter().map(singular))[..] {

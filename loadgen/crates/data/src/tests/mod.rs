@@ -1,5 +1,6 @@
 //! A shop whose rules are known, in a real database.
 
+mod effects;
 mod schemas;
 mod servers;
 mod site;
@@ -94,8 +95,8 @@ async fn check(site: &Site, checker: &mut Checker) -> Vec<Violation> {
     found
 }
 
-async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
-    let learned = learn(&site).await;
+async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: &Site) {
+    let learned = learn(site).await;
     let mut described = Vec::from_iter(parse(&learned).1.into_iter().map(|rule| rule.description));
     described.sort();
     assert_eq!(
@@ -163,10 +164,10 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
         (&only("cancelled"), false, &[]),
     ];
     for (id, (statements, is_ok, expected)) in (200..).step_by(2).zip(defects) {
-        let mut checker = begin(&site, &learned).await;
+        let mut checker = begin(site, &learned).await;
         site.execute(&statements(id).join(";\n")).await;
         site.log("order", &format!("r'{id}"), is_ok);
-        let found = check(&site, &mut checker).await;
+        let found = check(site, &mut checker).await;
         let findings = Vec::from_iter(
             found.iter().filter(|one| one.follows.is_none()).map(|one| (&*one.rule, one.harm)),
         );
@@ -176,7 +177,7 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: Site) {
 
 #[tokio::test(start_paused = true)]
 async fn sqlite_learns_the_rules_of_the_shop_and_finds_each_defect() {
-    learns_the_rules_of_the_shop_and_finds_each_defect(Site::sqlite()).await;
+    learns_the_rules_of_the_shop_and_finds_each_defect(&Site::sqlite()).await;
 }
 
 #[tokio::test(start_paused = true)]

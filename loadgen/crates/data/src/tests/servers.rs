@@ -11,7 +11,10 @@ use loadgen_scenario::{
 };
 use test_support::processes::wait_until;
 
-use super::{Site, learns_the_rules_of_the_shop_and_finds_each_defect, schemas::finds_a_uuid_in_any_form};
+use super::{
+    Site, effects::a_journal_shows_the_changes_of_a_large_table,
+    learns_the_rules_of_the_shop_and_finds_each_defect, schemas::finds_a_uuid_in_any_form,
+};
 use crate::{catalog::separate_sequences, client::Client};
 
 /// Runs a script that creates and starts a server in its working directory, as a user other than root.
@@ -66,7 +69,8 @@ async fn postgres_learns_the_rules_of_the_shop_and_finds_each_defect() {
     site.execute("CREATE SCHEMA own; ALTER ROLE shop SET search_path = own").await;
     finds_a_uuid_in_any_form(&site, "bytea", |hex| format!("decode('{hex}', 'hex')")).await;
     site.execute("ALTER ROLE shop RESET search_path").await;
-    learns_the_rules_of_the_shop_and_finds_each_defect(site).await;
+    learns_the_rules_of_the_shop_and_finds_each_defect(&site).await;
+    a_journal_shows_the_changes_of_a_large_table(&site).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -85,5 +89,6 @@ async fn mariadb_learns_the_rules_of_the_shop_and_finds_each_defect() {
     .await;
     separates_sequences(&site, "int AUTO_INCREMENT PRIMARY KEY").await;
     finds_a_uuid_in_any_form(&site, "binary(16)", |hex| format!("x'{hex}'")).await;
-    learns_the_rules_of_the_shop_and_finds_each_defect(site).await;
+    learns_the_rules_of_the_shop_and_finds_each_defect(&site).await;
+    a_journal_shows_the_changes_of_a_large_table(&site).await;
 }

@@ -75,7 +75,7 @@ pub use log::{LogTail, NodeLog};
 pub use migrate::Unrecorded;
 pub use original::OriginalSummary;
 pub use phases::Phases;
-pub use quotes::{LogLine, is_around, logs_around};
+pub use quotes::{LogLine, is_around, logs_around, timed_lines};
 pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.

@@ -113,12 +113,7 @@ fn select(lines: impl Iterator<Item = LogLine>, moments: &[f64]) -> Vec<LogLine>
 }
 
 /// The lines of a log whose time is known: from `log.times`, or because they begin with it as Veil's do.
-pub(crate) fn timed_lines(
-    folder: &Path,
-    log: &Path,
-    node: u64,
-    began: SystemTime,
-) -> impl Iterator<Item = LogLine> {
+pub fn timed_lines(folder: &Path, log: &Path, node: u64, began: SystemTime) -> impl Iterator<Item = LogLine> {
     let arrivals = lines_of(folder, &log.with_extension("times")).filter_map(move |(_, line)| {
         let (size, time) = line.split_once(' ')?;
         Some((size.parse::<u64>().ok()?, seconds(time, began)?))

@@ -11,7 +11,7 @@ use loadgen_calls::{
     control::{CallId, Change, Event},
 };
 use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
-use loadgen_scenario::fault::CallName;
+use loadgen_scenario::fault::{CLIENTS, CallName};
 use veil_types::NodeId;
 
 use super::names::Names;
@@ -230,6 +230,16 @@ impl Log {
             Vec::from_iter(self.recent.iter().enumerate().filter(|(place, _)| is_wanted(*place)).map(record));
         records.sort_by(|a, b| a.at_s.total_cmp(&b.at_s));
         records
+    }
+
+    /// The calls between members from this time on, in order. Each has its kind, and the time when it began, s.
+    pub(super) fn since(&self, from_s: f64) -> Vec<(CallCount, f64)> {
+        let latest = self.recent.iter().rev().take(MAX_OPEN).filter(|entry| entry.at_s >= from_s);
+        let mut calls = Vec::from_iter(latest.map(|entry| (self.kinds[entry.kind].clone(), entry.at_s)));
+        calls.retain(|(kind, _)| kind.caller != CLIENTS);
+        calls.reverse();
+        calls.sort_by(|a, b| a.1.total_cmp(&b.1));
+        calls
     }
 
     pub(super) fn recorded(&mut self) -> RecordedCalls {

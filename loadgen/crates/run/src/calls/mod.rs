@@ -155,6 +155,12 @@ impl Calls {
         self.log.lock().records(|_| true)
     }
 
+    /// The calls between members from this time on, in order. Each has its kind, and the time when it began, s.
+    pub(crate) async fn since(&self, from_s: f64) -> Result<Vec<(CallCount, f64)>, DriverError> {
+        self.execute(Command::Poll).await?;
+        Ok(self.log.lock().since(from_s))
+    }
+
     /// What the run directory keeps.
     pub(crate) fn recorded(&self) -> RecordedCalls {
         self.log.lock().recorded()

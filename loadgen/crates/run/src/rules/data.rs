@@ -89,6 +89,13 @@ impl Access for Databases<'_> {
     }
 }
 
+impl super::Rules {
+    /// The way to the databases, for others than rules.
+    pub(crate) fn databases<'a>(&'a self, stop: &'a Signal) -> impl Access {
+        Databases { runner: &self.runner, stop, timeout: CHECK_TIMEOUT }
+    }
+}
+
 fn key(rule: &str) -> Key<'_> {
     (Source::Check, rule, Modality::Eventually)
 }

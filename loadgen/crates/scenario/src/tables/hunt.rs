@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use crate::{
@@ -43,6 +43,10 @@ table! {
         runs: u32 = count(0..=10_000).or(0);
         /// how many of those runs had the finding
         failed: u32 = count(0..=10_000).or(0);
+        /// for the finding of a [probe](../testing/probes.md), its request
+        request: Option<String> = name().optional();
+        /// and the probe, with which `replay` begins
+        probe: Option<String> = name().optional();
     }
 }
 
@@ -72,14 +76,14 @@ impl HuntSettings {
 }
 
 /// A finding that does not fail a hunt.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Accepted {
     /// Its signature.
     pub signature: String,
     /// Why it is acceptable.
     pub reason: String,
     /// Unless this is empty, a run must have had one of these types of faults.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
 }
 
@@ -92,6 +96,16 @@ pub struct Reproduces {
     pub failed: u32,
     /// All runs.
     pub runs: u32,
+    /// The request, if a probe has found it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
+    /// That probe.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub probe: Option<String>,
+}
+
+fn name() -> Format<String> {
+    text().read(|item: &Item| item.string("a name, as a hunt writes it").map(str::to_owned))
 }
 
 fn words(expected: &'static str) -> Format<String> {
@@ -148,7 +162,13 @@ fn finding(item: &Item) -> Result<Reproduces, Invalid> {
     if failed > runs {
         return Err(keys.invalid("failed", "is more than runs", format!("at most {runs}")));
     }
-    Ok(Reproduces { signature: keys.signature()?, failed, runs })
+    Ok(Reproduces {
+        signature: keys.signature()?,
+        failed,
+        runs,
+        request: keys.request()?,
+        probe: keys.probe()?,
+    })
 }
 
 fn accepted(item: &Item, cluster: &Cluster) -> Result<Accepted, Invalid> {

@@ -1,0 +1,78 @@
+//! What the probes have shown, for people. No I/O.
+
+use evaluation_report::{
+    document::{Document, Format},
+    table::{Column, Table},
+};
+use loadgen_record::quantity::counted;
+use loadgen_run::atomicity::{Broken, Judgement, Probed};
+
+use crate::batch::LEAST;
+
+/// How many differences a terminal shows.
+const MAX_SHOWN: usize = 8;
+/// How many states to review are listed, and how many gaps.
+const MAX_LISTED: usize = 20;
+
+fn table<'a>(rows: impl IntoIterator<Item = &'a [String; 3]>) -> Table {
+    let columns = Table::default().columns(Column::Text, ["effect", "expected", "found"]);
+    columns.rows(rows.into_iter().cloned())
+}
+
+/// The rows that were expected and found, as lines for a terminal.
+pub(crate) fn lines(Broken { deviation, .. }: &Broken) -> Vec<String> {
+    table(deviation.differences.iter().take(MAX_SHOWN)).text().lines().map(str::to_owned).collect()
+}
+
+/// What the probes have covered and what not, as labels and texts.
+pub(crate) fn remarks(
+    Probed { probes, left, requests, broken, unchecked, .. }: &Probed,
+) -> Vec<(&'static str, String)> {
+    let more = (*left > 0).then(|| format!("; {left} more did not fit --time-limit")).unwrap_or_default();
+    let names = Vec::from_iter(requests.iter().map(String::as_str)).join(", ");
+    let made = (*probes > 0).then(|| ("probes", format!("{} of {names}{more}", counted(*probes, "call"))));
+    let review = broken.iter().take(MAX_LISTED).map(|one| match one.runs {
+        1 => ("review", one.text()),
+        runs => ("review", format!("{}. That was so in only {} of {runs} probes", one.text(), one.failed)),
+    });
+    let gaps = unchecked.iter().take(MAX_LISTED).map(|why| ("not probed", why.clone()));
+    made.into_iter().chain(review).chain(gaps).collect()
+}
+
+/// The bug report of a finding.
+pub(crate) fn document(broken: &Broken, format: Format) -> String {
+    let Broken { request, probe, response, deviation, lasted_s, failed, runs, signature, logs, .. } = broken;
+    let title = format!("{request} {}", broken.predicate());
+    Document::write(format, &title, |out| {
+        out.heading(1, &title);
+        out.table(
+            "The rows that were expected and found",
+            &table(deviation.differences.iter().chain(&deviation.agreements)),
+        );
+        let advice = match deviation.judgement {
+            Judgement::DoneTwice => "",
+            _ => " If a job repairs this later, raise client.timeouts.convergence.",
+        };
+        out.list(&[
+            format!("The request was sent alone, with one fault: {probe}."),
+            format!("The client got {response}."),
+            format!("The expected rows are those that it changes each time without a fault. Nothing changed for {lasted_s:.0} s.{advice}"),
+            format!("This happened in {failed} of {}.", counted((*runs).into(), "probe")),
+        ]);
+        out.heading(2, "What was logged because of it");
+        if logs.is_empty() {
+            out.note("Nothing but what is also logged without a fault.");
+        } else {
+            out.code(logs);
+        }
+        out.heading(2, "Reproduce");
+        out.code(&[format!("evaluation replay {LEAST}")]);
+        out.note("If this is intended, add the following to the scenario:");
+        let signature = toml::Value::from(&**signature);
+        out.code(&[
+            "[[hunt.accept]]".to_owned(),
+            format!("signature = {signature}"),
+            "reason = \"why\"".to_owned(),
+        ]);
+    })
+}

@@ -1,0 +1,158 @@
+//! Probes whether each request is all or nothing: it is sent alone, with one of its calls broken, and its effect on the
+//! databases is compared with its effects without a fault.
+
+mod bench;
+mod logs;
+mod probe;
+mod prober;
+mod reply;
+mod sender;
+
+use std::{collections::BTreeSet, time::Duration};
+
+use loadgen_cluster::DriverError;
+use loadgen_data::DataError;
+pub use loadgen_data::{Deviation, Judgement};
+use loadgen_scenario::{Accepted, UserSystem};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use self::{bench::Bench, prober::Prober};
+use crate::{DryRun, Redaction, RunError, RunOptions};
+
+/// What is to be probed.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Order {
+    /// No probe begins after this time.
+    pub time_limit: Duration,
+    /// The types of faults that are not to be used.
+    pub excluded: Vec<String>,
+    /// Whether the probes go on after a finding.
+    pub keeps_going: bool,
+    /// The findings that are known.
+    pub accept: Vec<Accepted>,
+    /// The only request to probe.
+    pub request: Option<String>,
+    /// The [`Broken::probe`] to begin with.
+    pub first: Option<String>,
+}
+
+/// What the probes have shown.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Probed {
+    /// How many probes have broken their call.
+    pub probes: u64,
+    /// How many there was no time for.
+    pub left: u64,
+    /// Whether the system or a request has stopped working before the last probe.
+    pub is_cut_short: bool,
+    /// The requests that had a probe.
+    pub requests: BTreeSet<String>,
+    /// What is neither all nor nothing, each once. This includes the states to review.
+    pub broken: Vec<Broken>,
+    /// What was not checked, and why.
+    pub unchecked: Vec<String>,
+}
+
+/// A request that a probe has left neither whole nor undone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Broken {
+    /// Such as `half_done/order/payments`.
+    pub signature: String,
+    /// The name of the request.
+    pub request: String,
+    /// The fault and its call.
+    pub probe: String,
+    /// What the client got.
+    pub response: String,
+    /// How its effect differs.
+    pub deviation: Deviation,
+    /// For how long that was seen to last, s.
+    pub lasted_s: f64,
+    /// How many probes have shown it.
+    pub failed: u32,
+    /// How many were made to show it.
+    pub runs: u32,
+    /// Why the scenario accepts it.
+    pub accepted: Option<String>,
+    /// When the probe began and ended, in seconds since the system was started.
+    pub span_s: (f64, f64),
+    /// What the members logged then, and not at other times.
+    pub logs: Vec<String>,
+}
+
+impl Broken {
+    /// Whether it fails a hunt, unless it is accepted.
+    pub fn is_finding(&self) -> bool {
+        self.deviation.judgement != Judgement::Review
+    }
+
+    /// What has become of the request, such as `is half done`.
+    pub fn predicate(&self) -> &'static str {
+        match self.deviation.judgement {
+            Judgement::HalfDone => "is half done",
+            Judgement::DoneTwice => "is done twice",
+            Judgement::Lost => "is acknowledged and lost",
+            Judgement::Review => "has another effect",
+        }
+    }
+
+    /// What has happened, in a sentence.
+    pub fn text(&self) -> String {
+        let (Self { request, probe, response, deviation, .. }, what) = (self, self.predicate());
+        let first = deviation
+            .differences
+            .iter()
+            .take(2)
+            .map(|[fact, expected, found]| format!("{fact}: {found}, not {expected}"));
+        format!("{request} {what} after {probe}, and got {response}; {}", Vec::from_iter(first).join("; "))
+    }
+}
+
+/// Why the probes cannot go on.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error(transparent)]
+    Data(#[from] DataError),
+    #[error(transparent)]
+    Driver(#[from] DriverError),
+}
+
+/// Starts a system with its files in the output folder, probes its requests, and ends it. `tell` is given the progress.
+///
+/// # Errors
+/// If the system cannot be started or set up.
+pub async fn probe(
+    options: &RunOptions,
+    system: &UserSystem,
+    order: &Order,
+    tell: &dyn Fn(String),
+) -> Result<Probed, RunError> {
+    let redaction = Redaction::new(&options.scenario, &options.out)?;
+    let run = DryRun::start(options, system).await.map_err(|error| redaction.error(error))?;
+    run.set_up(&mut |_| {}).await.map_err(|error| redaction.error(error.into()))?;
+    let (mut probed, mut usual_s, stop) = (Probed::default(), Vec::new(), watch::channel(false));
+    let access = run.system.rules.databases(&stop.1);
+    let result = async {
+        let Some(bench) = Bench::new(&run, &access, &options.scenario, system, &mut probed.unchecked).await?
+        else {
+            return Ok(());
+        };
+        let tell = |text: String| tell(redaction.text(&text));
+        Prober::new(bench, order, &tell, &mut probed, &mut usual_s).run().await
+    };
+    // The trials under load will meet the same trouble, and can judge it.
+    let error: Option<ProbeError> = Box::pin(result).await.err();
+    probed.is_cut_short |= error.is_some();
+    probed.unchecked.extend(error.map(|error| format!("the probes ended early: {error}")));
+    drop(access);
+    let started = run.started;
+    probed.unchecked.extend(run.end().await.err().map(|crash| format!("during the probes, {crash}")));
+    logs::add(&mut probed.broken, &usual_s, &options.out, started);
+    for Broken { deviation, response, logs, .. } in &mut probed.broken {
+        let values = deviation.differences.iter_mut().flatten();
+        values.chain(logs).chain([response]).for_each(|text| *text = redaction.text(text));
+    }
+    probed.unchecked.iter_mut().for_each(|text| *text = redaction.text(text));
+    Ok(probed)
+}
