@@ -7,7 +7,7 @@ use crate::recording::{
 };
 
 /// Applications often refuse a second object with the same value of such a field.
-const UNIQUE_FIELDS: &str = "name title slug username email";
+const UNIQUE_FIELDS: &str = "name title slug username email comment";
 /// The ends of other names of idempotency keys.
 const REQUEST_KEYS: [&str; 10] = [
     "request_id",
@@ -54,6 +54,11 @@ pub(crate) fn is_unique_name(Sent { name, value, place }: &Sent, exchange: &Exch
     // As `repo_name` at `/repo/create`.
     let field = field.strip_prefix(&format!("{}_", exchange.resource())).unwrap_or(field);
     matches!(place, Place::Body | Place::Query) && is_among(UNIQUE_FIELDS, field) && !is_number(value)
+}
+
+/// Whether a value names the account that a form creates. Such a form asks for its password twice.
+pub(crate) fn is_new_account(Sent { name, place, .. }: &Sent, passwords: usize) -> bool {
+    passwords > 1 && *place == Place::Body && ends_with(name, "email username login")
 }
 
 /// An expression for another key of the same form.

@@ -545,7 +545,9 @@ impl Filler for Builder<'_> {
         }
         let template = match is_in_flow && is_made_up {
             true if fresh::is_new_id(&sent, exchange) => format!("{{{{ {} }}}}", fresh::another(value)),
-            true if fresh::is_unique_name(&sent, exchange) => {
+            true if fresh::is_unique_name(&sent, exchange)
+                || fresh::is_new_account(&sent, self.passwords[index].len()) =>
+            {
                 let (name, domain) = value.split_at(value.find('@').unwrap_or(value.len()));
                 self.literal(name) + "-{{ uuid()[:8] }}" + &self.literal(domain)
             }

@@ -454,6 +454,13 @@ fn a_sign_up_makes_a_new_account_in_each_flow() {
 }
 
 #[test]
+fn a_form_that_asks_for_its_password_twice_makes_a_new_account_whatever_its_fields_are_called() {
+    let form = "signup-email=ada%40shop.test&user_login=lovelace&password1=hush-hush&password2=hush-hush";
+    let entries = [entry("POST /accounts/login/", &[], form, "<p>"), entry("GET /welcome", &[], "", "<p>")];
+    check(&entries, None, &["\"ada-{{ uuid()[:8] }}@shop.test\"", "\"lovelace-{{ uuid()[:8] }}\""]);
+}
+
+#[test]
 fn a_write_names_the_page_from_which_it_was_sent() {
     let entries = [
         entry("GET /books/dune", &[], "", "<p>"),
