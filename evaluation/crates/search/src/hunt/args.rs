@@ -94,6 +94,7 @@ impl CommonArgs {
 }
 
 /// What the user has asked for.
+#[derive(Clone)]
 pub(crate) struct Request {
     /// The scenario without what the hunt chooses itself.
     pub(crate) base: Scenario,

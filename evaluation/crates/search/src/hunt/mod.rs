@@ -19,6 +19,7 @@ mod learn;
 mod outcome;
 mod output;
 mod page;
+mod phases;
 mod plan;
 mod planner;
 mod pool;
@@ -49,44 +50,16 @@ pub use self::{
     replay::{ReplayArgs, replay},
     strategy::{STRATEGIES, StrategyEntry},
 };
-use self::{output::Conclusion, pool::Pool, summary::Summary};
+use self::{output::Conclusion, pool::Pool};
 
 /// Hunts, and prints the result. It does so even if a signal ends the hunt early.
 ///
 /// # Errors
 /// If the scenario cannot be run on this machine, or the result cannot be written.
 pub fn main(args: &HuntArgs, detail: Detail) -> Result<ExitCode, HuntError> {
-    let mut request = args.request()?;
+    let request = args.request()?;
     let pool = Pool::new(&args.common.run)?;
-    let summary = pool.block_on(async {
-        let mut probed = Summary::default();
-        if args.learn {
-            probed = probes::hunt(args, &request, &pool).await?;
-            if probed.smallest.is_some() && !args.keep_going {
-                return Ok(probed);
-            }
-            match learn::from_two_runs(&request.base, false, &pool).await {
-                Ok(Some(rules)) => {
-                    let file = args.common.run.output.join(format!("{}-rules.toml", args.common.run.name()));
-                    rules.write(&file)?;
-                    loadgen_console::remark(format_args!(
-                        "{}; they are in {}",
-                        rules.totals(),
-                        file.display()
-                    ));
-                    request.base = rules.add_to(&request.base)?;
-                }
-                Err(HuntError::NothingLearned(why))
-                    if probed.probes.as_ref().is_some_and(|one| one.probes > 0) =>
-                {
-                    loadgen_console::aside(format_args!("warning: only the probes check the data: {why}"));
-                }
-                result => _ = result?,
-            }
-        }
-        pool.keeps_going.set(args.keep_going);
-        explore::hunt(args, request, probed, &pool).await
-    })?;
+    let summary = pool.block_on(phases::hunt(args, request, &pool))?;
     let (verdict, mut reason) = summary.verdict();
     let mut first = summary.findings.failures().next();
     // A probe has no run to report.

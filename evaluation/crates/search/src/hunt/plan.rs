@@ -21,7 +21,7 @@ const RACING_RATE: f64 = 250.0;
 const MAX_RAISE: f64 = 4.0;
 
 /// What the user has fixed.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Settings {
     pub(crate) time_limit: Duration,
     /// For how long a member is watched after a crash.

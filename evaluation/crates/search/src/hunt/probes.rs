@@ -47,9 +47,13 @@ pub(crate) async fn hunt(
 /// Makes a run of probes, and saves its findings.
 pub(crate) async fn make(args: &RunArgs, base: &Scenario, order: &Order, pool: &Pool) -> Result<Summary> {
     let mut changes = base.cluster.user_system().map(learn::private_and_unchecked).unwrap_or_default();
-    changes.push(change("node.observe_calls", true));
+    let is_timing = order.time_limit.is_zero();
+    changes.extend((!is_timing).then(|| change("node.observe_calls", true)));
     let scenario = Scenario::parse_changed(&base.to_toml(), "the scenario", &changes)?.settle()?;
-    console::remark("starting the system, to probe one request at a time");
+    console::remark(format_args!(
+        "starting the system, to {} one request at a time",
+        if is_timing { "time" } else { "probe" }
+    ));
     pool.probes.replace(Some(order.clone()));
     let run = pool.run(&scenario, false, None).await;
     pool.probes.take();

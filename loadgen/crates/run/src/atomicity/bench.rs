@@ -9,14 +9,14 @@ use loadgen_calls::{
 use loadgen_cluster::DriverError;
 use loadgen_data::{Access, Effect, Snapshot, Tracker};
 use loadgen_record::calls::CallCount;
-use loadgen_scenario::{Scenario, UserSystem};
+use loadgen_scenario::UserSystem;
 use tokio::time::{Instant, sleep};
 
 use super::{
     ProbeError,
     probe::{Deliveries, Probe},
     reply::Reply,
-    sender::{self, Sender, Target},
+    sender::{Sender, Target},
 };
 use crate::{DryRun, calls::Calls};
 
@@ -115,7 +115,7 @@ impl<'a> Bench<'a> {
     pub(super) async fn new(
         run: &'a DryRun,
         access: &'a dyn Access,
-        scenario: &Scenario,
+        sender: Sender<'a>,
         system: &'a UserSystem,
         unchecked: &mut Vec<String>,
     ) -> Result<Option<Self>, ProbeError> {
@@ -124,7 +124,7 @@ impl<'a> Bench<'a> {
             run,
             calls,
             access,
-            sender: Sender::new(run, scenario, system),
+            sender,
             tracker: Tracker::default(),
             targets: Vec::new(),
             idle: Vec::new(),
@@ -132,7 +132,6 @@ impl<'a> Bench<'a> {
             convergence: system.client.timeouts.convergence,
             breakpoint: Cell::new(0),
         };
-        bench.sender.log_in().await.map_err(DriverError::new)?;
         bench.tracker = Tracker::begin(access, &system.databases, !system.shares_data()).await?;
         unchecked.append(&mut bench.tracker.notes);
         if bench.tracker.is_empty() {
@@ -147,7 +146,7 @@ impl<'a> Bench<'a> {
         (bench.idle, bench.restless) = (idle.calls, idle.effect.tables());
         unchecked.extend(bench.restless.iter().map(|table| format!("{table} changes without any request")));
         let (writes, reads): (Vec<_>, Vec<_>) =
-            sender::targets(scenario, system).into_iter().partition(|one| one.may_write);
+            bench.sender.targets().into_iter().partition(|one| one.may_write);
         bench.targets = writes;
         // A link in a flow may well confirm or create something.
         bench.targets.extend(reads.into_iter().filter(|one| one.step.is_some()));

@@ -17,13 +17,13 @@ use loadgen_scenario::{Accepted, UserSystem};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use self::{bench::Bench, prober::Prober};
+use self::{bench::Bench, prober::Prober, sender::Sender};
 use crate::{DryRun, Redaction, RunError, RunOptions};
 
 /// What is to be probed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Order {
-    /// No probe begins after this time.
+    /// No probe begins after this time. With none, the requests are only timed.
     pub time_limit: Duration,
     /// The types of faults that are not to be used.
     pub excluded: Vec<String>,
@@ -52,6 +52,17 @@ pub struct Probed {
     pub broken: Vec<Broken>,
     /// What was not checked, and why.
     pub unchecked: Vec<String>,
+    /// How long the system takes without a fault.
+    pub latency: Latency,
+}
+
+/// How long the flows and single requests of the load take alone.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Latency {
+    /// On average over the mix, s.
+    pub mean_s: f64,
+    /// The slowest, s.
+    pub longest_s: f64,
 }
 
 /// A request that a probe has left neither whole nor undone.
@@ -134,8 +145,13 @@ pub async fn probe(
     let (mut probed, mut usual_s, stop) = (Probed::default(), Vec::new(), watch::channel(false));
     let access = run.system.rules.databases(&stop.1);
     let result = async {
-        let Some(bench) = Bench::new(&run, &access, &options.scenario, system, &mut probed.unchecked).await?
-        else {
+        let sender = Sender::new(&run, &options.scenario, system);
+        sender.log_in().await.map_err(DriverError::new)?;
+        probed.latency = sender.time().await;
+        if order.time_limit.is_zero() {
+            return Ok(());
+        }
+        let Some(bench) = Bench::new(&run, &access, sender, system, &mut probed.unchecked).await? else {
             return Ok(());
         };
         let tell = |text: String| tell(redaction.text(&text));

@@ -1,6 +1,6 @@
 //! Sends a single request as one user, after the steps of its flow that lead to it.
 
-use std::{cell::Cell, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, time::Duration};
 
 use loadgen_client::{FlowRun, Op, Turn};
 use loadgen_scenario::{
@@ -10,8 +10,11 @@ use loadgen_scenario::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::reply::Reply;
+use super::{Latency, reply::Reply};
 use crate::DryRun;
+
+/// A request that is given up too early may still be at work during the next.
+const MIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A request of the load.
 #[derive(Debug, Clone, Copy)]
@@ -23,8 +26,8 @@ pub(super) struct Target<'a> {
     pub(super) may_write: bool,
 }
 
-/// The requests that the load sends, each once.
-pub(super) fn targets<'a>(scenario: &Scenario, system: &'a UserSystem) -> Vec<Target<'a>> {
+/// The requests of each flow or single request of the load, with its weight.
+fn arrivals<'a>(scenario: &Scenario, system: &'a UserSystem) -> Vec<(Vec<Target<'a>>, u32)> {
     let mut all = Vec::new();
     let target = |name: &'static str, step| {
         let may_write = match &system.client.driving {
@@ -33,7 +36,7 @@ pub(super) fn targets<'a>(scenario: &Scenario, system: &'a UserSystem) -> Vec<Ta
         };
         Target { name, step, may_write }
     };
-    for (id, _) in scenario.load.mix.iter().filter(|(_, weight)| **weight > 0) {
+    for (id, weight) in scenario.load.mix.iter().filter(|(_, weight)| **weight > 0) {
         let Some(named) = &system.client.named else {
             // Other operations of the standard workloads only read, or depend on earlier ones.
             let (name, steps) = (
@@ -41,23 +44,22 @@ pub(super) fn targets<'a>(scenario: &Scenario, system: &'a UserSystem) -> Vec<Ta
                 (ModelSpec::of(system.workload.model).trial)(&system.workload),
             );
             let step = steps.iter().find(|step| step.f == name && step.argument.is_number());
-            all.extend(step.map(|step| Target { name: step.f, step: None, may_write: true }));
+            all.extend(
+                step.map(|step| (vec![Target { name: step.f, step: None, may_write: true }], *weight)),
+            );
             continue;
         };
         for (name, _) in named.by_operation.get(id).into_iter().flatten() {
-            match system.client.flow(name) {
-                Some(flow) => all.extend(
-                    flow.steps
-                        .iter()
-                        .enumerate()
-                        .map(|(index, step)| target(step.request, Some((*name, flow, index)))),
-                ),
-                None => all.push(target(name, None)),
-            }
+            let steps = system.client.flow(name).map(|flow| {
+                flow.steps
+                    .iter()
+                    .enumerate()
+                    .map(|(index, step)| target(step.request, Some((*name, flow, index))))
+                    .collect()
+            });
+            all.push((steps.unwrap_or_else(|| vec![target(name, None)]), *weight));
         }
     }
-    let mut names = std::collections::BTreeSet::new();
-    all.retain(|target| names.insert(target.name));
     all
 }
 
@@ -66,6 +68,7 @@ pub(super) struct Sender<'a> {
     run: &'a DryRun,
     timeout: Duration,
     keys: u32,
+    arrivals: Vec<(Vec<Target<'a>>, u32)>,
     /// The last `{{ value }}`.
     number: Cell<u64>,
 }
@@ -77,10 +80,47 @@ pub(super) enum Ready<'a> {
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(run: &'a DryRun, scenario: &Scenario, system: &UserSystem) -> Self {
+    pub(super) fn new(run: &'a DryRun, scenario: &Scenario, system: &'a UserSystem) -> Self {
         // From now on, the client keeps the responses.
         run.client().take_exchanged();
-        Self { run, timeout: scenario.load.timeout, keys: system.workload.keys.max(1), number: Cell::new(0) }
+        Self {
+            run,
+            timeout: scenario.load.timeout.max(MIN_TIMEOUT),
+            arrivals: arrivals(scenario, system),
+            keys: system.workload.keys.max(1),
+            number: Cell::new(0),
+        }
+    }
+
+    /// The requests that the load sends, each once.
+    pub(super) fn targets(&self) -> Vec<Target<'a>> {
+        let mut names = BTreeSet::new();
+        self.arrivals
+            .iter()
+            .flat_map(|(steps, _)| steps)
+            .copied()
+            .filter(|target| names.insert(target.name))
+            .collect()
+    }
+
+    /// Goes through each flow or request twice, and times the second.
+    pub(super) async fn time(&self) -> Latency {
+        let weights = self.arrivals.iter().map(|(_, weight)| f64::from(*weight)).sum::<f64>();
+        let mut latency = Latency::default();
+        for (last, weight) in self.arrivals.iter().filter_map(|(steps, weight)| Some((steps.last()?, weight)))
+        {
+            let mut took_s = 0.0;
+            for _ in 0..2 {
+                let began = Instant::now();
+                if let Ok(ready) = self.lead_to(*last).await {
+                    self.send(ready).await;
+                }
+                took_s = began.elapsed().as_secs_f64();
+            }
+            latency.mean_s += took_s * f64::from(*weight) / weights;
+            latency.longest_s = latency.longest_s.max(took_s);
+        }
+        latency
     }
 
     /// The error is that of the login.
