@@ -17,6 +17,7 @@ int main() {
             : strstr(text, "GET /health ") ? "200 OK"
             : ++requests <= 3 ? "502 Bad Gateway"
             : strstr(text, "GET / ") ? "302 Found\r\nSet-Cookie: a=b; Domain=localhost\r\nLocation: http://localhost:1/home"
+            : strstr(text, "GET /back ") && strcasestr(text, "\nreferer: http://localhost:1/home\r") ? "200 OK"
             : strstr(text, "GET /home ") && strstr(text, "a=b") ? "200 OK" : "404 Not Found";
         dprintf(client, "HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", status);
     }

@@ -39,3 +39,13 @@ fn a_load_that_accepts_404_and_gets_nothing_else_is_inconclusive() {
     let run = project("{ request = 'GET /absent', responses = [{ status = [404] }] }").run(&[]);
     run.exits(3).shows("reasons", "only answered 404");
 }
+
+#[test]
+fn a_referer_has_the_name_of_the_application_and_not_the_address_of_its_node() {
+    let project = project(
+        "{ request = 'GET /back', headers.Referer = '{{ page }}' }\n\
+         http.home = { request = 'GET /', save.page = 'url' }\nflows.visit.steps = ['home', 'probe']",
+    );
+    let statuses = fs::read_to_string(project.run(&[]).exits(0).folder.join("statuses.csv")).unwrap();
+    assert!(statuses.contains("probe,200,"), "{statuses}");
+}

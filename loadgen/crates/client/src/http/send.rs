@@ -2,7 +2,10 @@
 
 use std::{borrow::Cow, pin::pin, sync::Arc};
 
-use hyper::HeaderMap;
+use hyper::{
+    HeaderMap,
+    header::{HOST, REFERER},
+};
 use loadgen_cluster::requests::{Exchanged, Timing};
 use loadgen_scenario::{client::Expectation, secrets::Secrets, template::Template, workload::Answer};
 use serde_json::{Map, Value, json};
@@ -73,6 +76,13 @@ impl Sent<'_> {
 /// Whether a status is about the server's state, and not about the request.
 fn is_overload(status: u16) -> bool {
     matches!(status, 408 | 429 | 500..600)
+}
+
+/// Gives a `Referer` at this server the name in the `Host` header, since applications refuse to go back to another.
+fn name_referer(headers: &mut HeaderMap, origin: &Origin) -> Option<()> {
+    let (referer, host) = (headers.get(REFERER)?.to_str().ok()?, headers.get(HOST)?.to_str().ok()?);
+    let (path, (scheme, _)) = (referer.strip_prefix(&(origin.url() + "/"))?, referer.split_once("://")?);
+    headers.insert(REFERER, format!("{scheme}://{host}/{path}").parse().ok()?).map(drop)
 }
 
 /// The values of a response that may identify a row.
@@ -163,7 +173,10 @@ impl Http {
             turn.stops_at_redirect && matches!(&exchanged, Ok(Ok(reply)) if reply.location().is_some());
         let (mut answered, saved) = match exchanged {
             // The rules for the response are about the page at the end of the redirects.
-            _ if has_left => (Answered::new(Answer::Ok, Value::Null, None), Value::Null),
+            Ok(Ok(reply)) if has_left => {
+                self.keep_exchanged(&sent, &reply);
+                (Answered::new(Answer::Ok, Value::Null, None), Value::Null)
+            }
             Ok(Ok(reply)) if reply.is_large() => {
                 Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
             }
@@ -301,6 +314,7 @@ impl Http {
                         message.headers.remove(name);
                     }
                 }
+                name_referer(&mut message.headers, &origin);
                 Cow::Owned(message)
             }
         };
@@ -366,6 +380,14 @@ impl Http {
         spawn_blocking(move || http.examine(&sent, &own, &mut reply, is_whole)).await?
     }
 
+    fn keep_exchanged(&self, sent: &Sent, reply: &Reply) {
+        if let Some(all) =
+            self.keeps_transcript.then(|| self.exchanged.lock()).as_deref_mut().and_then(Option::as_mut)
+        {
+            all.push(sent.with(reply, self.transport.jars.values(sent.client)));
+        }
+    }
+
     /// The outcome, and the values to save.
     fn examine(
         &self,
@@ -380,11 +402,7 @@ impl Http {
         if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
             return Ok((Answered::error(self.after_error(true), error), Value::Null));
         }
-        if let Some(all) =
-            self.keeps_transcript.then(|| self.exchanged.lock()).as_deref_mut().and_then(Option::as_mut)
-        {
-            all.push(sent.with(reply, self.transport.jars.values(sent.client)));
-        }
+        self.keep_exchanged(sent, reply);
         let Judgement { rule, answer, flaw, value, mut saved, is_expired, is_unmet } =
             match self.judge(sent, own, reply) {
                 Ok(judgement) => judgement,
