@@ -34,6 +34,8 @@ pub struct Learned {
     pub notes: Vec<String>,
     /// The services that may clean up data when they start, besides the nodes.
     pub programs: Vec<String>,
+    /// Whether a note is about something that has held for nearly all rows.
+    pub has_exceptions: bool,
 }
 
 /// The databases of a run that learns.
@@ -140,12 +142,15 @@ impl Learner {
         }
         self.writes.update()?;
         let (mut databases, mut rules, mut rows) = (Vec::new(), Vec::<DataRule>::new(), 0);
+        let mut has_exceptions = false;
         for (database, capture, ids) in std::mem::take(&mut self.captures) {
             let tables = capture.finish(Client { access, database: &database }).await?;
             rows += tables.iter().map(|(_, changes)| changes.added.len()).sum::<usize>();
-            for mut rule in
-                propose(&Written { database: &database, tables: &tables, ids, writes: &self.writes.all })
-            {
+            let (proposed, nearly) =
+                propose(&Written { database: &database, tables: &tables, ids, writes: &self.writes.all });
+            has_exceptions |= !nearly.is_empty();
+            self.notes.extend(nearly.iter().map(|sentence| format!("without any fault, {sentence}")));
+            for mut rule in proposed {
                 let name = rule.name.clone();
                 for number in 2.. {
                     if rules.iter().all(|other| other.name != rule.name) {
@@ -197,6 +202,7 @@ impl Learner {
                 .collect(),
             notes: self.notes,
             programs: self.programs,
+            has_exceptions,
         })
     }
 

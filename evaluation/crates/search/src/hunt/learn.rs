@@ -1,6 +1,8 @@
 //! Learns rules for data: one run without faults proposes them, and another on a fresh copy confirms them.
 
 use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -11,9 +13,14 @@ use evaluation_analysis::verdict::Verdict;
 use loadgen_cli::RunArgs;
 use loadgen_console as console;
 use loadgen_record::{
+    Manifest, file,
     properties::{Property, Source, Status},
     quantity::counted,
-    read::escape,
+    read::{
+        escape,
+        message::{Message, Severity},
+        timed_lines,
+    },
 };
 use loadgen_run::search::Learned;
 use loadgen_scenario::{
@@ -21,6 +28,7 @@ use loadgen_scenario::{
     client::Driving,
     fault::Restart,
     rules::{DataRule, RuleKind},
+    secrets::Secrets,
 };
 use toml::{Table, Value};
 use veil_env::files::{Existing, write_whole};
@@ -29,7 +37,7 @@ use crate::hunt::{
     error::{HuntError, Result, at},
     outcome::Outcome,
     plan::{Plan, change, peak_rate, stage},
-    pool::Pool,
+    pool::{Judged, Pool},
 };
 
 /// The name of the file beside a scenario.
@@ -49,6 +57,9 @@ const MIN_USERS: u32 = 8;
 const CONVERGENCE: &str = "10s";
 /// How long the data gets to come to rest before the restart, and the programs to clean up after it.
 const REST: Duration = Duration::from_secs(3);
+
+/// How many kinds of errors in the logs are shown.
+const MAX_ERRORS: usize = 5;
 
 const NO_FAULT: &str = "without a fault";
 const HEADER: &str = "\
@@ -163,9 +174,12 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     warn(&run.outcome, NO_FAULT);
     let unfinished =
         || Err(run.outcome.undecided.clone().unwrap_or("the run ended before its data was read".to_owned()));
-    let Learned { tables, notes, programs } =
+    let Learned { tables, notes, programs, has_exceptions } =
         run.outcome.learned.clone().unwrap_or_else(unfinished).map_err(HuntError::NothingLearned)?;
     notes.iter().for_each(|note| console::aside(format_args!("note: {}", escape::line(note))));
+    if has_exceptions {
+        show_errors(&run)?;
+    }
 
     let mut rules = Rules { tables, dropped: 0 };
     let proposed = rules.all().count();
@@ -194,10 +208,12 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     }
     let (undecided, holds) = (&run.outcome.undecided, |name: &str| held.iter().any(|rule| rule.name == name));
     for rule in violated.iter().filter(|rule| !holds(&rule.name)) {
-        console::aside(format_args!(
-            "note: the rule {} is left out: the second copy has violated it",
-            escape::line(&rule.name)
-        ));
+        let rows =
+            run.outcome.find(&rule.signature()).map(|found| format!(": {}", found.text)).unwrap_or_default();
+        console::aside(escape::line(&format!(
+            "note: the rule {} is left out, since the second copy has violated it{rows}",
+            rule.name
+        )));
     }
     rules
         .tables
@@ -211,6 +227,34 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
         return Err(HuntError::NothingLearned(format!("no rule was confirmed on the second copy: {why}")));
     }
     Ok(Some(rules))
+}
+
+/// Shows the errors that the members logged during a load, which may explain the exceptions to a rule.
+fn show_errors(run: &Judged) -> Result<()> {
+    let (folder, mut errors) = (run.folder(), BTreeMap::new());
+    let manifest =
+        Manifest::read(&folder.join(file::MANIFEST)).map_err(|error| HuntError::Run(error.into()))?;
+    let Some(began) = manifest.load_began.and_then(|text| humantime::parse_rfc3339(&text).ok()) else {
+        return Ok(());
+    };
+    for log in manifest.nodes.iter().filter_map(|node| node.log.as_deref()).map(Path::new) {
+        let member = log.parent().and_then(Path::file_name).unwrap_or_default().display().to_string();
+        let messages = timed_lines(&folder, log, 0, began)
+            .filter(|line| line.at_s >= 0.0)
+            .map(|line| Message::of(&line.text));
+        for Message { text, gist, severity } in messages.filter(|one| one.severity > Severity::Routine) {
+            errors.entry((Reverse(severity), member.clone(), gist)).or_insert((text, 0)).1 += 1;
+        }
+    }
+    for ((_, member, _), (text, count)) in errors.into_iter().take(MAX_ERRORS) {
+        let text = escape::short_line(&Secrets::hide_embedded(&text), 300);
+        console::aside(format_args!(
+            "note: meanwhile, {} logged {}: {text}",
+            escape::line(&member),
+            counted(count, "time")
+        ));
+    }
+    Ok(())
 }
 
 fn result(outcome: &Outcome, rule: &DataRule) -> Status {

@@ -47,11 +47,16 @@ pub(crate) struct Judged {
 }
 
 impl Judged {
+    /// Its run directory, unless that was kept.
+    pub(crate) fn folder(&self) -> PathBuf {
+        self.scratch.path().join(&self.outcome.folder)
+    }
+
     /// Moves the run directory into `out`, and appends `suffix` to its name.
     pub(crate) fn keep(&self, out: &Path, suffix: &str) -> Result<PathBuf> {
         let name = &self.outcome.folder;
         let kept = unused(&out.join(format!("{}{suffix}", name.display())));
-        fs::rename(self.scratch.path().join(name), &kept).map_err(at(&kept))?;
+        fs::rename(self.folder(), &kept).map_err(at(&kept))?;
         loadgen_run::note_results(&kept);
         // Messages about nodes name their logs.
         let old = Path::new(self.scratch.path().file_name().unwrap_or_default()).join(name);

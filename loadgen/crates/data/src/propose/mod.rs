@@ -7,8 +7,9 @@ mod complete;
 mod counted;
 mod links;
 pub(crate) mod names;
+mod nearly;
 mod settles;
-mod states;
+pub(crate) mod states;
 mod unique;
 
 use std::ops::Range;
@@ -43,8 +44,8 @@ struct Context<'a> {
     matches: Vec<Match>,
 }
 
-/// The rules, by their kinds.
-pub(crate) fn propose(written: &Written) -> Vec<DataRule> {
+/// The rules by their kinds, and sentences about what has nearly always held.
+pub(crate) fn propose(written: &Written) -> (Vec<DataRule>, Vec<String>) {
     let (sql, unchanged) = (Sql(written.database.engine), Changes::default());
     let facts = Vec::from_iter(written.tables.iter().map(|(table, changes)| {
         Facts::new(sql, table, if names::is_transient(&table.name) { &unchanged } else { changes })
@@ -52,10 +53,10 @@ pub(crate) fn propose(written: &Written) -> Vec<DataRule> {
     let links = links::find(&facts, &written.ids);
     let matches = acknowledged::find(&facts, &links, written);
     let context = Context { written, sql, facts, links, matches };
-    [acknowledged::rules, unique::rules, settles::rules, complete::rules, counted::rules]
-        .into_iter()
-        .flat_map(|rules| rules(&context))
-        .collect()
+    let kinds = [acknowledged::rules, unique::rules, settles::rules, complete::rules, counted::rules];
+    let rules = Vec::from_iter(kinds.into_iter().flat_map(|rules| rules(&context)));
+    let nearly = nearly::sentences(&context, &rules);
+    (rules, nearly)
 }
 
 /// A rule before it has its name.

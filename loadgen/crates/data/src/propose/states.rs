@@ -163,7 +163,7 @@ fn is_name(value: &str) -> bool {
 }
 
 /// Whether a value is a date, or a number as large as a Unix time.
-pub(super) fn is_time(value: &str) -> bool {
+pub(crate) fn is_time(value: &str) -> bool {
     match value.as_bytes() {
         [year @ .., b'-', _, _, b'-', _, _] if year.len() == 4 => true,
         [_, _, _, _, b'-', _, _, b'-', _, _, b' ' | b'T', ..] => true,

@@ -347,3 +347,30 @@ async fn the_state_of_an_address_stays_out_of_the_rules() {
         assert_eq!(file.contains("Oregon"), !is_address, "{columns}: {file}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_holds_for_nearly_all_rows_is_shown_with_its_exceptions() {
+    let site = Site::sqlite();
+    site.execute(SCHEMA).await;
+    let mut learner = Learner::new(std::slice::from_ref(&site.database), true, site.folder()).unwrap();
+    learner.begin(&site).await.unwrap();
+    for id in 100..100 + ORDERS {
+        let mut statements = order(id);
+        match id {
+            107 => statements.clear(),
+            110 => _ = statements.remove(2),
+            112 => statements.push(statements[2].clone()),
+            _ => {}
+        }
+        site.execute(&statements.join(";\n")).await;
+        site.log("order", &format!("r'{id}"), true);
+    }
+    let learned = learner.finish(&site).await.unwrap();
+    for expected in [
+        "a successful order leaves exactly one row in orders in 39 of 40 cases, but form.reference = r'107 has 0",
+        r"a row of orders has a row in it's; a \charge in 38 of 39 cases, but id = 110 has 0",
+        r"a row of orders has only one row in it's; a \charge in 37 of 38 cases, but id = 112 has 2",
+    ] {
+        assert!(learned.notes.contains(&format!("without any fault, {expected}")), "{:#?}", learned.notes);
+    }
+}
