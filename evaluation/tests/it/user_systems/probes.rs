@@ -13,6 +13,7 @@ cluster.nodes = 2
 load = { timeout = "30s", stages = [{ for = "1s", rate = 20 }] }
 database.app = { engine = "sqlite", file = "{{ scenario }}/app.db" }
 [node]
+network = "isolated"
 ports.client = 7000
 command = ["python3", "{{ scenario }}/sign_up.py", "{{ scenario }}", "{{ vars.bug }}"]
 [client]

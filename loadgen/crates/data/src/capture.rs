@@ -82,14 +82,18 @@ fn hash(table: usize, line: &[u8]) -> u64 {
 
 /// Selects all rows of a table, which the query calls `t`.
 pub(crate) fn select(sql: Sql, table: &Table) -> String {
-    format!("SELECT {} FROM {} t", values(sql, table, "t"), sql.table(table))
+    format!("SELECT {} FROM {} t", values(sql, table, "t", false), sql.table(table))
 }
 
-/// The beginning of each value of the row `alias`, as text.
-pub(crate) fn values(sql: Sql, table: &Table, alias: &str) -> String {
+/// The beginning of each value of the row `alias`, as text. With `has_documents`, JSON is enough to see a change.
+pub(crate) fn values(sql: Sql, table: &Table, alias: &str, has_documents: bool) -> String {
     let values = table.columns.iter().enumerate().map(|(index, column)| {
         let name = sql.readable(alias, column);
         let value = match column.kind {
+            Type::Other if has_documents && column.type_name.to_lowercase().contains("json") => match sql.0 {
+                Engine::Sqlite => name,
+                Engine::Postgres | Engine::Mysql => format!("md5({})", sql.text(&name)),
+            },
             Type::Other => "NULL".to_owned(),
             Type::Text => format!("substr({}, 1, {})", sql.text(&name), Write::MAX_VALUE),
             Type::Boolean => sql.text(&name),

@@ -8,6 +8,7 @@ use std::{
 
 use crate::{
     Cell, Row,
+    propose::states::is_time,
     schema::{Column, Table, Type},
 };
 
@@ -86,6 +87,9 @@ impl Effect {
                     Type::Time => {
                         cell.as_ref().filter(|time| !time.starts_with("0000")).map(|_| "a time".to_owned())
                     }
+                    Type::Text | Type::Integer | Type::Decimal if cell.as_deref().is_some_and(is_time) => {
+                        Some("a time".to_owned())
+                    }
                     _ => cell.clone(),
                 }));
             let key = match table.key() {
@@ -107,7 +111,10 @@ impl Effect {
                 {
                     if let Some((aspect, value)) = value(column, ids, old.map(|old| &old[index]), new) {
                         self.add(label, change, Aspect::Set(column.name.clone()), String::new());
-                        self.add(label, change, aspect, value);
+                        // Of a document, only a change is known.
+                        if column.kind != Type::Other {
+                            self.add(label, change, aspect, value);
+                        }
                     }
                 }
             }

@@ -10,8 +10,8 @@ use crate::{
     propose::names::{has_word, is_transient},
 };
 
-/// How many characters of the values of a fact are shown.
-const MAX_SHOWN: usize = 80;
+/// The words in the names of the tables and calls that send mail. SMTP has no named calls.
+const MAILS: &str = "mail mails email emails tcp";
 
 /// What is known of a request.
 #[derive(Debug, Default)]
@@ -58,6 +58,10 @@ fn is_beyond(value: &str, other: &str) -> bool {
     value.parse::<f64>().is_ok_and(|value| other.parse::<f64>().is_ok_and(|other| value / other >= 1.0))
 }
 
+fn is_bookkeeping(table: &str) -> bool {
+    is_transient(table) || has_word(table, "idempotency")
+}
+
 impl Compared<'_> {
     fn is_call(self) -> bool {
         self.0.change == Change::Call
@@ -83,11 +87,14 @@ impl Compared<'_> {
         }
     }
 
-    /// Whether a correct application may differ in this: sessions expire, and a retry adds an attempt or repeats a mail.
+    /// Whether a correct application may differ in this: sessions expire, and a retry counts its attempts or repeats a mail.
     fn is_excused(self) -> bool {
-        let is_repeat =
-            !self.lacks_value() && !self.1.is_empty() && has_word(&self.0.subject, "mail mails email emails");
-        !self.is_call() && (is_transient(&self.0.subject) || is_repeat)
+        let (Fact { subject, aspect, .. }, lacks) = (self.0, self.lacks_value());
+        let is_repeat = !lacks && !self.1.is_empty() && has_word(subject, MAILS);
+        // A missing token may be the one that activates an account.
+        let is_bookkeeping = is_bookkeeping(subject) && !(lacks && has_word(subject, "token tokens"));
+        let is_higher = matches!(aspect, Aspect::Value(_)) && self.1 != self.2 && self.has_grown();
+        !self.is_call() && (is_bookkeeping || is_repeat || is_higher)
     }
 
     fn shown(self) -> [String; 3] {
@@ -97,7 +104,7 @@ impl Compared<'_> {
             Aspect::Value(column) if values.iter().any(|value| is_secret(column, value)) => {
                 "[redacted]".to_owned()
             }
-            Aspect::Value(_) | Aspect::By(_) => values.join(", ").chars().take(MAX_SHOWN).collect(),
+            Aspect::Value(_) | Aspect::By(_) => values.join(", "),
         };
         [self.0.to_string(), show(self.1), show(self.2)]
     }
@@ -145,6 +152,15 @@ impl Expectation {
         varying.map(|fact| fact.subject.clone()).collect()
     }
 
+    /// The tables of the samples in which no difference is a finding.
+    pub fn excused_tables(&self) -> BTreeSet<String> {
+        self.samples
+            .iter()
+            .flat_map(Effect::tables)
+            .filter(|table| is_bookkeeping(table) && !has_word(table, "token tokens"))
+            .collect()
+    }
+
     /// Whether an effect has at least some of each kind of rows that the samples agree on.
     pub fn is_like(&self, effect: &Effect) -> bool {
         let mut counts = self.compare(effect).into_iter().filter(|one| one.0.aspect == Aspect::Count);
@@ -154,15 +170,21 @@ impl Expectation {
     /// `None` if the effect is everything, or nothing after a failure.
     pub fn judge(&self, effect: &Effect, is_acknowledged: bool) -> Option<Deviation> {
         let all = self.compare(effect);
-        // A position or a number of attempts may be higher than in any sample.
-        let differs =
-            |one: &Compared| one.1 != one.2 && !(matches!(one.0.aspect, Aspect::Value(_)) && one.has_grown());
-        let (different, same): (Vec<_>, Vec<_>) = all.iter().copied().partition(differs);
+        let (different, same): (Vec<_>, Vec<_>) = all.iter().copied().partition(|one| one.1 != one.2);
         let is_nothing = all.iter().all(|one| one.2.is_empty() || one.is_call() || one.is_excused());
-        if different.is_empty() || (is_nothing && !is_acknowledged) {
+        // The call may have charged a card, or may only have asked for a price.
+        let has_called = all.iter().any(|one| one.is_call() && !one.2.is_empty());
+        if different.is_empty() || (is_nothing && !is_acknowledged && !has_called) {
             return None;
         }
-        let serious = Vec::from_iter(different.iter().copied().filter(|one| !one.is_excused()));
+        // Some applications run the jobs of earlier requests at the end of later ones.
+        let is_job = |one: &Compared| one.0.change == Change::Delete && has_word(&one.0.subject, "job jobs");
+        let skips_jobs = different.iter().any(|one| is_job(one) && one.lacks_value());
+        let is_of_job = |one: &Compared| {
+            skips_jobs && one.0.change != Change::Insert && one.2.is_empty() && !one.is_call()
+        };
+        let serious =
+            Vec::from_iter(different.iter().copied().filter(|one| !one.is_excused() && !is_of_job(one)));
         let is_new = serious.iter().filter(|one| !one.is_more()).any(|Compared(fact, expected, found)| {
             // A second row may have the next position.
             let is_next = |value| is_acknowledged && expected.iter().any(|other| is_beyond(value, other));
@@ -173,10 +195,14 @@ impl Expectation {
         let is_incomplete = serious.iter().any(|one| one.lacks_value() && !one.is_more());
         let has_more = serious.iter().any(|one| one.is_more());
         let judgement = match () {
-            () if serious.is_empty() => Judgement::Review,
+            () if serious.is_empty() || (is_nothing && !is_acknowledged) => Judgement::Review,
             () if is_nothing => Judgement::Lost,
             // The application has seen the call fail, and has chosen to do without it.
-            () if is_acknowledged && serious.iter().all(|one| one.is_call()) => Judgement::Review,
+            () if is_acknowledged
+                && serious.iter().all(|one| one.is_call() && !has_word(&one.0.subject, MAILS)) =>
+            {
+                Judgement::Review
+            }
             () if is_new && is_acknowledged && is_incomplete => Judgement::Lost,
             // In a ledger, a further row undoes the first.
             () if is_new || (has_more && is_incomplete && !is_acknowledged) => Judgement::Review,
@@ -198,7 +224,7 @@ impl Expectation {
             differences: listed.iter().filter(|one| !is_implied(one)).map(|one| one.shown()).collect(),
             agreements: same
                 .iter()
-                .filter(|one| one.0.aspect == Aspect::Count)
+                .filter(|one| matches!(one.0.aspect, Aspect::Count | Aspect::By(_)))
                 .map(|one| one.shown())
                 .collect(),
         })

@@ -11,10 +11,10 @@ pub(crate) fn start(sql: Sql, table: &Table, number: usize) -> (String, String) 
     let journal = if sql.0 == Engine::Postgres { format!("veil_probes.{name}") } else { name.clone() };
     let create = format!(
         "CREATE TABLE {journal} AS SELECT {}, 1 AS copies FROM {source} t LIMIT 0;",
-        values(sql, table, "t")
+        values(sql, table, "t", true)
     );
     let [old, new] = [("OLD", -1), ("NEW", 1)]
-        .map(|(row, copies)| format!("SELECT {}, {copies}", values(sql, table, row)));
+        .map(|(row, copies)| format!("SELECT {}, {copies}", values(sql, table, row, true)));
     let statements = if sql.0 == Engine::Postgres {
         let body = format!(
             "BEGIN IF TG_OP <> 'INSERT' THEN INSERT INTO {journal} {old}; END IF;

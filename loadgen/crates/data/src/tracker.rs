@@ -6,7 +6,7 @@ use loadgen_scenario::rules::{Database, Engine};
 
 use crate::{
     Access, Effect, Result,
-    capture::{Selection, plan, read, select},
+    capture::{Selection, plan, read, select, values},
     catalog,
     client::{Client, cells},
     discover::discover,
@@ -69,6 +69,11 @@ impl Tracker {
         let mut has_journal = vec![false; tables.len()];
         for (index, (table, query)) in tables.iter().zip(&mut queries).enumerate() {
             if *query == Ok(select(client.sql(), table)) {
+                *query = Ok(format!(
+                    "SELECT {} FROM {} t",
+                    values(client.sql(), table, "t", true),
+                    client.sql().table(table)
+                ));
                 continue;
             }
             let (statements, journal) = journal::start(client.sql(), table, index);

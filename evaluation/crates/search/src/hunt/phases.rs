@@ -5,13 +5,14 @@ use std::time::Duration;
 use loadgen_console as console;
 use loadgen_run::atomicity::{Latency, Order};
 use loadgen_scenario::{Arrival, Load};
+use veil_env::os_error::with_causes;
 
 use crate::hunt::{
     args::{HuntArgs, Request},
     error::{HuntError, Result},
     explore, learn,
     plan::stage,
-    pool::Pool,
+    pool::{Pool, STOPPED},
     probes,
     summary::Summary,
 };
@@ -33,7 +34,14 @@ pub(crate) async fn hunt(args: &HuntArgs, mut request: Request, pool: &Pool) -> 
             return Ok(probed);
         }
         fit_rate(args, &mut request, &probed, pool).await?;
-        add_rules(args, &mut request, &probed, pool).await?;
+        match add_rules(args, &mut request, &probed, pool).await {
+            Err(error) if probed.smallest.is_some() => probed.interrupted = Some(with_causes(&error)),
+            result => result?,
+        }
+        probed.interrupted = probed.interrupted.or(pool.is_interrupted.get().then(|| STOPPED.to_owned()));
+        if probed.interrupted.is_some() {
+            return Ok(probed);
+        }
     }
     pool.keeps_going.set(args.keep_going);
     let summary = explore::hunt(args, request.clone(), probed, pool).await?;

@@ -36,7 +36,23 @@ pub(crate) fn remarks(
         runs => ("review", format!("{}. That was so in only {} of {runs} probes", one.text(), one.failed)),
     });
     let gaps = unchecked.iter().take(MAX_LISTED).map(|why| ("not probed", why.clone()));
-    made.into_iter().chain(review).chain(gaps).collect()
+    let omitted =
+        (broken.len().max(unchecked.len()) > MAX_LISTED).then(|| ("", "--json lists the others".to_owned()));
+    made.into_iter().chain(review).chain(gaps).chain(omitted).collect()
+}
+
+/// The same in a few words, for the line of the verdict.
+pub(crate) fn coverage(Probed { probes, left, is_cut_short, skipped, .. }: &Probed) -> String {
+    let made = match (*left, is_cut_short) {
+        (0, false) => counted(*probes, "probe"),
+        (_, false) => format!("{probes} of {} probes", probes + left),
+        (_, true) => format!("{}, which ended early", counted(*probes, "probe")),
+    };
+    if skipped.is_empty() {
+        made
+    } else {
+        format!("{made}, but none of {}", counted(skipped.len() as u64, "request"))
+    }
 }
 
 /// The bug report of a finding.

@@ -13,7 +13,7 @@ use crate::batch::{LEAST, Runs, parse_limit};
 use evaluation_report::{file, terminal::Detail};
 use loadgen_judge::search;
 use loadgen_record::{quantity::counted, read::escape};
-use loadgen_run::atomicity::{Broken, Order};
+use loadgen_run::atomicity::{Broken, Order, Probed};
 use loadgen_scenario::{Accepted, Fault, Reproduces, Scenario};
 use serde::Serialize;
 
@@ -72,6 +72,9 @@ struct Replay {
     /// The failure, if a probe has found it.
     #[serde(skip_serializing_if = "Option::is_none")]
     probe: Option<Broken>,
+    /// What the last probes have covered, if they found nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    probes: Option<Probed>,
 }
 
 /// How many runs must pass. The rate is itself uncertain, so this applies Laplace's rule of succession to each run.
@@ -147,9 +150,13 @@ impl Replay {
                 break;
             }
             let Some(probed) = summary.probes.take() else { break };
-            if probed.probes == 0 || probed.left > 0 || probed.is_cut_short {
+            let doubts = probed.broken.iter().filter(|one| one.runs > 1).map(Broken::text);
+            self.doubt = doubts.map(|text| format!("only once, {text}")).next();
+            let is_whole = probed.probes > 0 && probed.left == 0 && !probed.is_cut_short;
+            self.undecided_reason = probed.unchecked.first().filter(|_| !is_whole).cloned();
+            self.probes = Some(probed);
+            if !is_whole || self.doubt.is_some() {
                 self.undecided += 1;
-                self.undecided_reason = Some(probed.unchecked.join("; ")).filter(|why| !why.is_empty());
                 break;
             }
             self.passed += 1;
@@ -270,6 +277,7 @@ impl fmt::Display for Replay {
             probe_report::lines(broken).iter().try_for_each(|line| row("", line))?;
             row("report", &folder.join(file::MARKDOWN).display().to_string())?;
         }
+        self.probes.iter().flat_map(probe_report::remarks).try_for_each(|(label, text)| row(label, &text))?;
         self.undecided_reason.iter().try_for_each(|why| row("undecided", why))
     }
 }

@@ -164,7 +164,7 @@ impl Summary {
             count => format!("nothing was found but {}", counted(count, "accepted finding")),
         };
         let mut parts = vec![format!("{result}, with {}", counted(self.faults.values().sum(), "fault"))];
-        parts.extend(self.probes.iter().filter(|one| one.probes > 0).map(|one| counted(one.probes, "probe")));
+        parts.extend(self.probes.iter().map(probe_report::coverage));
         if let (tried, all) = self.coverage.types()
             && tried < all
         {
@@ -331,6 +331,10 @@ impl fmt::Display for Summary {
         if self.smallest.is_some() {
             row("", "`evaluation replay SCENARIO` repeats a finding; report.md beside it is the bug report")?;
             if self.page.is_none() {
+                let reviews = self.probes.iter().flat_map(probe_report::remarks);
+                reviews
+                    .filter(|_| self.interrupted.is_some())
+                    .try_for_each(|(label, text)| row(label, &text))?;
                 return self.interrupted.iter().try_for_each(|why| row("ended early", why));
             }
         }

@@ -60,7 +60,7 @@ async fn an_effect_is_everything_nothing_or_a_deviation() {
         (whole, ORDER[2], [Some(DoneTwice); 2]),
         (&[0], cancel, [Some(Lost), Some(Review)]),
         (&[2], "INSERT INTO ledger VALUES (N, -5)", [Some(Lost), Some(Review)]),
-        (whole, "UPDATE orders SET attempts = 2, seat = 7 WHERE id = N", [None, None]),
+        (whole, "UPDATE orders SET attempts = 2, seat = 7 WHERE id = N", [Some(Review); 2]),
         (whole, "UPDATE orders SET last_error = 'reset' WHERE id = N", [Some(Review); 2]),
         (&[0, 1, 2, 3, 4, 6], "", [Some(Review); 2]),
         (whole, ORDER[6], [Some(Review); 2]),

@@ -1,4 +1,4 @@
-//! The same shop in PostgreSQL and MariaDB.
+//! The same shop in PostgreSQL, MariaDB and MySQL.
 
 use std::{
     path::{Path, PathBuf},
@@ -82,13 +82,31 @@ async fn mariadb_learns_the_rules_of_the_shop_and_finds_each_defect() {
     else {
         return;
     };
+    learns_from_mysql(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow: .ci/run --all runs it"]
+async fn oracles_mysql_learns_the_rules_of_the_shop_and_finds_each_defect() {
+    // Debian has only MariaDB, so `.ci/run databases` installs it there.
+    let programs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/mysql/bin");
+    let script = r#"echo 'CREATE DATABASE shop;' > init.sql; "$0/mysqld" --no-defaults --datadir="$PWD/data" --initialize-insecure
+        exec "$0/mysqld" --no-defaults --datadir="$PWD/data" --socket="$PWD/socket" --skip-networking --mysqlx=OFF --init-file="$PWD/init.sql""#;
+    let program = programs.join("mysql");
+    let client =
+        [program.to_str().unwrap(), "--no-defaults", "--user=root", "--socket=DIR/socket", "--database=shop"];
+    let Some(site) = start(Engine::Mysql, Some(programs.clone()), script, &client) else { return };
+    learns_from_mysql(&site).await;
+}
+
+async fn learns_from_mysql(site: &Site) {
     site.execute(
         "SET sql_mode = ''; CREATE TABLE posts (id int AUTO_INCREMENT PRIMARY KEY, day date DEFAULT '0000-00-00');
          SET GLOBAL sql_mode = 'TRADITIONAL'",
     )
     .await;
-    separates_sequences(&site, "int AUTO_INCREMENT PRIMARY KEY").await;
-    finds_a_uuid_in_any_form(&site, "binary(16)", |hex| format!("x'{hex}'")).await;
-    learns_the_rules_of_the_shop_and_finds_each_defect(&site).await;
-    a_journal_shows_the_changes_of_a_large_table(&site).await;
+    separates_sequences(site, "int AUTO_INCREMENT PRIMARY KEY").await;
+    finds_a_uuid_in_any_form(site, "binary(16)", |hex| format!("x'{hex}'")).await;
+    learns_the_rules_of_the_shop_and_finds_each_defect(site).await;
+    a_journal_shows_the_changes_of_a_large_table(site).await;
 }

@@ -28,6 +28,8 @@ const IDLE: Duration = Duration::from_millis(2500);
 const LOSS: Duration = Duration::from_secs(3);
 /// The shortest and the longest pause between two readings.
 const PAUSES: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(500)];
+/// How often a reading is tried.
+const READS: u32 = 3;
 const HIT_POLL: Duration = Duration::from_millis(5);
 
 /// A running system without any other load.
@@ -157,8 +159,19 @@ impl<'a> Bench<'a> {
         self.run.start.elapsed().as_secs_f64()
     }
 
+    /// The copy of a SQLite file may be torn by a write.
+    async fn read(&self) -> Result<Snapshot, ProbeError> {
+        for _ in 1..READS {
+            if let Ok(snapshot) = self.tracker.read(self.access).await {
+                return Ok(snapshot);
+            }
+            sleep(PAUSES[1]).await;
+        }
+        Ok(self.tracker.read(self.access).await?)
+    }
+
     async fn begin_watch(&self) -> Result<Attempt, ProbeError> {
-        Ok(Attempt::new(self.tracker.read(self.access).await?, self.now_s(), Instant::now(), None))
+        Ok(Attempt::new(self.read().await?, self.now_s(), Instant::now(), None))
     }
 
     fn is_idle(&self, call: &CallCount) -> bool {
@@ -274,7 +287,7 @@ impl<'a> Bench<'a> {
     }
 
     async fn effect_since(&self, before: &Snapshot) -> Result<Effect, ProbeError> {
-        Ok(self.tracker.effect(before, &self.tracker.read(self.access).await?).without(&self.restless))
+        Ok(self.tracker.effect(before, &self.read().await?).without(&self.restless))
     }
 
     /// Reads the effect of an attempt, with those `deliveries` that have arrived, until it `is_done` or has been quiet for `limit`.

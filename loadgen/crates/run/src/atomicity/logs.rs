@@ -9,8 +9,6 @@ use super::Broken;
 
 /// How many lines of a member are kept from the start of its output, and how many from the end.
 const KEPT: usize = 30;
-/// How many characters of a line are.
-const MAX_LETTERS: usize = 400;
 
 /// Adds its lines to each finding. Messages that also came in the spans `usual_s`, which had no fault, are left out.
 pub(super) fn add(all: &mut [Broken], usual_s: &[(f64, f64)], folder: &Path, started: SystemTime) {
@@ -29,9 +27,9 @@ pub(super) fn add(all: &mut [Broken], usual_s: &[(f64, f64)], folder: &Path, sta
             if own.len() > 2 * KEPT {
                 own.splice(KEPT..own.len() - KEPT, ["…".to_owned()]);
             }
-            let shown =
-                |text: &String| String::from_iter(Secrets::hide_embedded(text).chars().take(MAX_LETTERS));
-            broken.logs.extend(own.iter().map(|text| format!("{}  {}", member.display(), shown(text))));
+            broken.logs.extend(
+                own.iter().map(|text| format!("{}  {}", member.display(), Secrets::hide_embedded(text))),
+            );
         }
     }
 }

@@ -20,6 +20,10 @@ use tokio::sync::watch;
 use self::{bench::Bench, prober::Prober, sender::Sender};
 use crate::{DryRun, Redaction, RunError, RunOptions};
 
+/// How many characters of a value and of a log's line are kept.
+const MAX_VALUE: usize = 120;
+const MAX_LINE: usize = 400;
+
 /// What is to be probed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Order {
@@ -48,6 +52,8 @@ pub struct Probed {
     pub is_cut_short: bool,
     /// The requests that had a probe.
     pub requests: BTreeSet<String>,
+    /// The requests that may write, and had none.
+    pub skipped: BTreeSet<String>,
     /// What is neither all nor nothing, each once. This includes the states to review.
     pub broken: Vec<Broken>,
     /// What was not checked, and why.
@@ -160,14 +166,18 @@ pub async fn probe(
     // The trials under load will meet the same trouble, and can judge it.
     let error: Option<ProbeError> = Box::pin(result).await.err();
     probed.is_cut_short |= error.is_some();
-    probed.unchecked.extend(error.map(|error| format!("the probes ended early: {error}")));
+    probed.unchecked.splice(..0, error.map(|error| format!("the probes ended early: {error}")));
     drop(access);
     let started = run.started;
     probed.unchecked.extend(run.end().await.err().map(|crash| format!("during the probes, {crash}")));
     logs::add(&mut probed.broken, &usual_s, &options.out, started);
-    for Broken { deviation, response, logs, .. } in &mut probed.broken {
-        let values = deviation.differences.iter_mut().flatten();
-        values.chain(logs).chain([response]).for_each(|text| *text = redaction.text(text));
+    for Broken { deviation, probe, logs, .. } in &mut probed.broken {
+        let values = deviation.differences.iter_mut().chain(&mut deviation.agreements).flatten();
+        // A secret that is cut in two would not be found.
+        values.for_each(|text| *text = redaction.text(text).chars().take(MAX_VALUE).collect());
+        logs.iter_mut()
+            .chain([probe])
+            .for_each(|text| *text = redaction.text(text).chars().take(MAX_LINE).collect());
     }
     probed.unchecked.iter_mut().for_each(|text| *text = redaction.text(text));
     Ok(probed)

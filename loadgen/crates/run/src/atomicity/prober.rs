@@ -41,7 +41,12 @@ struct Made {
 
 impl Subject<'_> {
     fn judge(&self, attempt: &Attempt, reply: &Reply) -> Option<Deviation> {
-        self.expectation.judge(&attempt.effect, reply.acknowledges(&self.replies))
+        let mut deviation = self.expectation.judge(&attempt.effect, reply.acknowledges(&self.replies))?;
+        // The next page may show an error.
+        if reply.leads_back && deviation.judgement == Judgement::Lost {
+            deviation.judgement = Judgement::Review;
+        }
+        Some(deviation)
     }
 
     fn signature(&self, Deviation { judgement, subjects, .. }: &Deviation) -> String {
@@ -106,7 +111,10 @@ impl<'a> Prober<'a> {
                     self.probe_rank(&mut subject, 0).await?;
                     subjects.push(subject);
                 }
-                Err(why) => self.probed.unchecked.push(format!("{} is not probed: {why}", target.name)),
+                Err(why) => {
+                    self.probed.skipped.insert(target.name.to_owned());
+                    self.probed.unchecked.insert(0, format!("{} is not probed: {why}", target.name));
+                }
             }
         }
         for rank in 1..=2 {
@@ -116,10 +124,15 @@ impl<'a> Prober<'a> {
         }
         for Subject { target, expectation, probes, .. } in &subjects {
             self.probed.left += probes.len() as u64;
-            let varying = Vec::from_iter(expectation.varying_tables()).join(", ");
-            self.probed.unchecked.extend(
-                (!varying.is_empty()).then(|| format!("what {} does to {varying} varies", target.name)),
-            );
+            for (tables, what) in [
+                (expectation.varying_tables(), "varies"),
+                (expectation.excused_tables(), "is only listed for review"),
+            ] {
+                let tables = Vec::from_iter(tables).join(", ");
+                self.probed.unchecked.extend(
+                    (!tables.is_empty()).then(|| format!("what {} does to {tables} {what}", target.name)),
+                );
+            }
         }
         Ok(())
     }
@@ -191,7 +204,7 @@ impl<'a> Prober<'a> {
                 let left = counted(std::mem::take(&mut subject.probes).len() as u64, "probe");
                 self.probed
                     .unchecked
-                    .push(format!("{} lacks {left}: after {probe}, {why}", subject.target.name));
+                    .insert(0, format!("{} lacks {left}: after {probe}, {why}", subject.target.name));
             }
         }
         Ok(())
@@ -295,6 +308,7 @@ impl<'a> Prober<'a> {
             made = self.make(subject, probe).await?;
         }
         let Some(mut made) = made else {
+            self.probed.is_cut_short |= Some(probe.to_string()) == self.order.first;
             self.probed
                 .unchecked
                 .push(format!("the call of {probe} did not come for {}", subject.target.name));
@@ -317,9 +331,10 @@ impl<'a> Prober<'a> {
                     .make(subject, probe)
                     .await?
                     .and_then(|again| subject.judge(&again.attempt, &again.reply));
-                failed += u32::from(
-                    again.is_some_and(|again| subject.signature(&again) == subject.signature(&deviation)),
-                );
+                let is_same = |again: Deviation| {
+                    again.judgement == deviation.judgement && !again.subjects.is_disjoint(&deviation.subjects)
+                };
+                failed += u32::from(again.is_some_and(is_same));
                 runs += 1;
             }
         }

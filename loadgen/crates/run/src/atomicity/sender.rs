@@ -162,13 +162,14 @@ impl<'a> Sender<'a> {
         Err("its condition does not hold".to_owned())
     }
 
-    /// Sends the request. Also returns its error.
+    /// Sends the request, and also returns its error. What the page after a redirect creates is no part of the request.
     pub(super) async fn send(&self, ready: Ready<'_>) -> (Reply, Option<String>) {
         let (client, deadline) = (self.run.client(), Instant::now() + self.timeout);
         client.take_exchanged();
+        let turn = Turn { stops_at_redirect: true, ..self.turn() };
         let answered = match ready {
-            Ready::Single(op) => client.ask_as(self.turn(), self.run.node(), &op, deadline).await,
-            Ready::Step(mut run) => run.send(self.turn(), deadline, || Some(self.run.start)).await,
+            Ready::Single(op) => client.ask_as(turn, self.run.node(), &op, deadline).await,
+            Ready::Step(mut run) => run.send(turn, deadline, || Some(self.run.start)).await,
         };
         (Reply::new(&answered, client.take_exchanged().last()), answered.error)
     }
