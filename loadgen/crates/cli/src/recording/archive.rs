@@ -55,6 +55,8 @@ struct Entry {
     resource_type: Value,
 }
 
+const NO_RESPONSE: &str = "without a response";
+
 /// The requests that could be a user's actions, in their order.
 pub(crate) struct Archive {
     pub(crate) exchanges: Vec<Exchange>,
@@ -83,6 +85,10 @@ impl Archive {
                     let line = || format!("{} {}", exchange.method, exchange.route());
                     changed.extend(has_changed.then(|| (exchange.origin(), line())));
                     timed.push((text(&entry.started).to_owned(), exchange));
+                }
+                // A browser has no response for a write that was under way when the page was left.
+                Err(NO_RESPONSE) if let Some(write) = write_of(&entry) => {
+                    *left_out.entry(format!("{NO_RESPONSE} ({write}; record it again)")).or_default() += 1;
                 }
                 Err(why) => match left_out.get_mut(why) {
                     Some(count) => *count += 1,
@@ -190,6 +196,14 @@ fn mend(json: &str) -> Cow<'_, str> {
     })
 }
 
+/// The method of a request that writes, and the start of its path. The rest may be a token.
+fn write_of(Entry { request, .. }: &Entry) -> Option<String> {
+    let method = request["method"].as_str().filter(|method| is_among("POST PUT PATCH DELETE", method))?;
+    let url = Url::parse(request["url"].as_str()?).ok()?;
+    let words = url.path_segments()?.take_while(|part| !part.contains(|c: char| c.is_ascii_digit()));
+    Some(format!("{method} /{}", Vec::from_iter(words.take(2)).join("/")))
+}
+
 /// An exchange, and whether its body may differ from what was sent. The error says why it is left out.
 fn read(entry: &mut Entry) -> Result<(Exchange, bool), &'static str> {
     let Entry { request, response, resource_type, .. } = entry;
@@ -217,7 +231,7 @@ fn read(entry: &mut Entry) -> Result<(Exchange, bool), &'static str> {
         ),
         (matches!(&*method, "OPTIONS" | "CONNECT"), "preflights"),
         (matches!(resource_type, "ping" | "beacon"), "beacons"),
-        (!(100..600).contains(&status), "without a response"),
+        (!(100..600).contains(&status), NO_RESPONSE),
     ];
     if let Some((_, why)) = reasons.into_iter().find(|(applies, _)| *applies) {
         return Err(why);

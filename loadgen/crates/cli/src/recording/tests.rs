@@ -482,3 +482,14 @@ fn the_last_word_of_a_route_tells_a_login_from_a_sign_up() {
         check(&entries, None, &[expected]);
     }
 }
+
+#[test]
+fn a_write_without_a_response_is_named() {
+    let mut unanswered = entry("POST /orders/hush1", &[], "copies=1", "");
+    unanswered["response"]["status"] = 0.into();
+    check(
+        &[entry("GET /", &[], "", "<p>"), unanswered],
+        None,
+        &["1 without a response (POST /orders; record it again)"],
+    );
+}
