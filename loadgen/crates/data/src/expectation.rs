@@ -41,7 +41,7 @@ pub enum Judgement {
 pub struct Deviation {
     /// What it amounts to.
     pub judgement: Judgement,
-    /// The tables and calls in which it differs.
+    /// The tables whose new rows differ, or else the tables and calls that do.
     pub subjects: BTreeSet<String>,
     /// What differs, what was expected, and what was found.
     pub differences: Vec<[String; 3]>,
@@ -218,9 +218,16 @@ impl Expectation {
                 (_, aspect) => *aspect == Aspect::Count,
             })
         };
+        // Whether shared rows, such as statistics, change alike in all samples is a matter of chance.
+        let is_own = |one: &&Compared| one.0.change == Change::Insert;
+        let has_own = listed.iter().any(|one| is_own(&one));
         Some(Deviation {
             judgement,
-            subjects: listed.iter().map(|one| one.0.subject.clone()).collect(),
+            subjects: listed
+                .iter()
+                .filter(|one| !has_own || is_own(one))
+                .map(|one| one.0.subject.clone())
+                .collect(),
             differences: listed.iter().filter(|one| !is_implied(one)).map(|one| one.shown()).collect(),
             agreements: same
                 .iter()

@@ -8,7 +8,7 @@ use loadgen_scenario::secrets::Secrets;
 use super::Broken;
 
 /// How many lines of a member are kept from the start of its output, and how many from the end.
-const KEPT: usize = 30;
+const KEPT: usize = 100;
 
 /// Adds its lines to each finding. Messages that also came in the spans `usual_s`, which had no fault, are left out.
 pub(super) fn add(all: &mut [Broken], usual_s: &[(f64, f64)], folder: &Path, started: SystemTime) {
@@ -23,7 +23,8 @@ pub(super) fn add(all: &mut [Broken], usual_s: &[(f64, f64)], folder: &Path, sta
             let own = lines().filter(|line| {
                 is_within(line, broken.span_s) && !usual.contains(&Message::of(&line.text).gist)
             });
-            let mut own = Vec::from_iter(own.map(|line| line.text));
+            let mut own =
+                Vec::from_iter(own.map(|line| line.text).filter(|text| text.contains(char::is_alphanumeric)));
             if own.len() > 2 * KEPT {
                 own.splice(KEPT..own.len() - KEPT, ["…".to_owned()]);
             }

@@ -122,7 +122,16 @@ impl Broken {
             .iter()
             .take(2)
             .map(|[fact, expected, found]| format!("{fact}: {found}, not {expected}"));
-        format!("{request} {what} after {probe}, and got {response}; {}", Vec::from_iter(first).join("; "))
+        // If most is missing, what is left says more.
+        let stored =
+            Vec::from_iter(deviation.agreements.iter().map(|[fact, _, found]| format!("{fact}: {found}")));
+        let details = match stored.len() {
+            1 | 2 if deviation.differences.len() > 4 => {
+                format!("most rows are missing, but not {}", stored.join("; "))
+            }
+            _ => Vec::from_iter(first).join("; "),
+        };
+        format!("{request} {what} after {probe}, and got {response}; {details}")
     }
 }
 

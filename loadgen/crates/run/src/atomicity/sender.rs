@@ -92,12 +92,12 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// The requests that the load sends, each once.
+    /// The requests that the load sends, each once. The end of a flow, such as its checkout, matters most and comes first.
     pub(super) fn targets(&self) -> Vec<Target<'a>> {
         let mut names = BTreeSet::new();
         self.arrivals
             .iter()
-            .flat_map(|(steps, _)| steps)
+            .flat_map(|(steps, _)| steps.iter().rev())
             .copied()
             .filter(|target| names.insert(target.name))
             .collect()
