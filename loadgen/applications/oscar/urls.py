@@ -1,0 +1,7 @@
+# mypy: disable-error-code="import-not-found"
+"""All pages of Oscar."""
+
+from django.apps import apps
+from django.urls import include, path
+
+urlpatterns = [path("i18n/", include("django.conf.urls.i18n")), path("", include(apps.get_app_config("oscar").urls[0]))]
