@@ -12,6 +12,8 @@ const INBOX: &[u8] = b"_INBOX.";
 const ACK: &[u8] = b"$JS.ACK.";
 /// It asks for messages, which come with their own subjects.
 const PULL: &[u8] = b"$JS.API.CONSUMER.MSG.NEXT.";
+/// A client sends this each time that it subscribes.
+const SUBSCRIBE: &[u8] = b"$JS.API.CONSUMER.CREATE.";
 
 pub(super) fn detect(phase: Phase, bytes: &[u8]) -> bool {
     let (greeting, verbs): (&[u8], _) =
@@ -39,6 +41,9 @@ impl Parser for Nats {
             Some(rest) => Request::new(format!("ACK {}", stream(rest)), Kind::Write),
             None if subject.starts_with(PULL) => {
                 Request::new(format!("NEXT {}", stream(&subject[PULL.len()..])), Kind::Read)
+            }
+            None if subject.starts_with(SUBSCRIBE) => {
+                Request::new(format!("PUB {}", masked(subject)), Kind::Session)
             }
             None => Request::new(format!("PUB {}", masked(subject)), Kind::Write),
         };

@@ -109,3 +109,11 @@ fn nats_tells_replies_from_deliveries() {
 fn a_message_of_redis_is_a_delivery_but_a_list_is_not() {
     check(&subscriber(), &["LRANGE a: ok", "PSUBSCRIBE: ok", "message user:*: ok"]);
 }
+
+#[test]
+fn subscribing_to_jetstream_is_no_write() {
+    let mut conversation = Conversation::default();
+    let seen =
+        conversation.read(Request, b"CONNECT {}\r\nPUB $JS.API.CONSUMER.CREATE.ORDERS.w _INBOX.a 0\r\n\r\n");
+    assert_eq!(Vec::from_iter(seen.iter().map(|one| one.call.access)), [crate::Access::Session]);
+}
