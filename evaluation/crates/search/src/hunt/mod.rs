@@ -64,7 +64,7 @@ pub fn main(args: &HuntArgs, detail: Detail) -> Result<ExitCode, HuntError> {
     let mut first = summary.findings.failures().next();
     // A probe has no run to report.
     if let Some(entry) = first.take_if(|entry| entry.probe.is_some()) {
-        reason = Some(entry.text.clone()).filter(|_| !args.keep_going).or(reason);
+        reason = (!args.keep_going).then(|| entry.text.clone()).or(reason);
     }
     let conclusion = Conclusion {
         verdict,

@@ -28,7 +28,7 @@ pub(crate) fn lines(Broken { deviation, .. }: &Broken) -> Vec<String> {
 pub(crate) fn remarks(
     Probed { probes, left, requests, broken, unchecked, .. }: &Probed,
 ) -> Vec<(&'static str, String)> {
-    let more = (*left > 0).then(|| format!("; {left} more did not fit --time-limit")).unwrap_or_default();
+    let more = if *left > 0 { format!("; {left} more did not fit --time-limit") } else { String::new() };
     let names = Vec::from_iter(requests.iter().map(String::as_str)).join(", ");
     let made = (*probes > 0).then(|| ("probes", format!("{} of {names}{more}", counted(*probes, "call"))));
     let review = broken.iter().take(MAX_LISTED).map(|one| match one.runs {
