@@ -115,5 +115,5 @@ fn subscribing_to_jetstream_is_no_write() {
     let mut conversation = Conversation::default();
     let seen =
         conversation.read(Request, b"CONNECT {}\r\nPUB $JS.API.CONSUMER.CREATE.ORDERS.w _INBOX.a 0\r\n\r\n");
-    assert_eq!(Vec::from_iter(seen.iter().map(|one| one.call.access)), [crate::Access::Session]);
+    assert_eq!(Vec::from_iter(seen.iter().map(|one| one.call.access)), [Access::Session]);
 }
