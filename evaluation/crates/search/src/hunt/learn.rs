@@ -208,12 +208,10 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     }
     let (undecided, holds) = (&run.outcome.undecided, |name: &str| held.iter().any(|rule| rule.name == name));
     for rule in violated.iter().filter(|rule| !holds(&rule.name)) {
-        let rows =
-            run.outcome.find(&rule.signature()).map(|found| format!(": {}", found.text)).unwrap_or_default();
-        console::aside(escape::line(&format!(
-            "note: the rule {} is left out, since the second copy has violated it{rows}",
-            rule.name
-        )));
+        console::aside(format_args!(
+            "note: the rule {} is left out: the second copy has violated it",
+            escape::line(&rule.name)
+        ));
     }
     rules
         .tables
