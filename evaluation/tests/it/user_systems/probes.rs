@@ -84,3 +84,12 @@ fn a_write_that_is_done_twice_can_be_accepted() {
     fs::write(&least, fs::read_to_string(&least).unwrap() + accept).unwrap();
     json(&project, &["replay", least.to_str().unwrap()], 0);
 }
+
+#[test]
+fn a_request_that_is_stated_to_be_idempotent_is_sent_twice() {
+    let Some(project) = project("http.sign_up.idempotent = true") else { return };
+    let arguments = ["hunt", "scenario.toml", "--learn", "--time-limit=10m"];
+    let finding = &json(&project, &arguments, 1)["hunt"]["findings"][0];
+    assert_eq!(finding["signature"], "done_twice/sign_up/users", "{finding:#}");
+    assert_eq!(finding["probe"]["probe"], "duplicate_request in a row");
+}

@@ -30,7 +30,7 @@ pub(crate) fn remarks(
 ) -> Vec<(&'static str, String)> {
     let more = if *left > 0 { format!("; {left} more did not fit --time-limit") } else { String::new() };
     let names = Vec::from_iter(requests.iter().map(String::as_str)).join(", ");
-    let made = (*probes > 0).then(|| ("probes", format!("{} of {names}{more}", counted(*probes, "call"))));
+    let made = (*probes > 0).then(|| ("probes", format!("{} of {names}{more}", counted(*probes, "probe"))));
     let review = broken.iter().take(MAX_LISTED).map(|one| match one.runs {
         1 => ("review", one.text()),
         runs => ("review", format!("{}. That was so in only {} of {runs} probes", one.text(), one.failed)),

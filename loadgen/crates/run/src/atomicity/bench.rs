@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     ProbeError,
-    probe::{Deliveries, Probe},
+    probe::{Deliveries, Fault, Probe},
     reply::Reply,
     sender::{Sender, Target},
 };
@@ -26,6 +26,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(4);
 const IDLE: Duration = Duration::from_millis(2500);
 /// How long a lost message stays lost, so that a short timeout expires.
 const LOSS: Duration = Duration::from_secs(3);
+/// How long the first copy of a request waits for the second.
+const OVERLAP: Duration = Duration::from_millis(300);
 /// The shortest and the longest pause between two readings.
 const PAUSES: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(500)];
 /// How often a reading is tried.
@@ -41,12 +43,11 @@ pub(super) struct Bench<'a> {
     pub(super) tracker: Tracker,
     /// The requests that write.
     pub(super) targets: Vec<Target<'a>>,
+    pub(super) system: &'a UserSystem,
     /// The calls that it makes by itself.
     pub(super) idle: Vec<CallCount>,
     /// The tables that change by themselves.
     restless: BTreeSet<String>,
-    /// How long it may take to put things right.
-    pub(super) convergence: Duration,
     /// The number of the last breakpoint.
     breakpoint: Cell<usize>,
 }
@@ -129,9 +130,9 @@ impl<'a> Bench<'a> {
             sender,
             tracker: Tracker::default(),
             targets: Vec::new(),
+            system,
             idle: Vec::new(),
             restless: BTreeSet::new(),
-            convergence: system.client.timeouts.convergence,
             breakpoint: Cell::new(0),
         };
         bench.tracker = Tracker::begin(access, &system.databases, !system.shares_data()).await?;
@@ -185,7 +186,7 @@ impl<'a> Bench<'a> {
         for _ in 0..2 {
             let Ok(ready) = self.sender.lead_to(target).await else { return Ok(false) };
             let from_s = self.now_s();
-            self.sender.send(ready).await;
+            self.sender.send(ready, None).await;
             let is_commit = |(call, _): &(CallCount, f64)| {
                 call.access == CallAccess::Commit
                     && matches!(call.protocol, Protocol::Postgres | Protocol::MySql)
@@ -222,7 +223,7 @@ impl<'a> Bench<'a> {
             self.set_breakpoint(probe).await?;
         }
         let sending = async {
-            let sent = self.sender.send(ready).await;
+            let sent = self.sender.send(ready, probe.and_then(|(probe, _)| probe.twice())).await;
             answered.set(Some(Instant::now()));
             sent
         };
@@ -239,7 +240,7 @@ impl<'a> Bench<'a> {
         Ok(Ok((Attempt::new(before, from_s, answered.get().unwrap_or_else(Instant::now), hit?), reply)))
     }
 
-    async fn set_breakpoint(&self, Probe { point, skip, action, .. }: &Probe) -> Result<(), DriverError> {
+    async fn set_breakpoint(&self, Probe { point, skip, fault, .. }: &Probe) -> Result<(), DriverError> {
         let breakpoint = Breakpoint {
             callers: self.calls.named(&point.call.caller),
             callees: self.calls.named(&point.call.callee),
@@ -250,7 +251,7 @@ impl<'a> Bench<'a> {
             phase: point.phase,
             skip: *skip as u32,
             skips_empty_for: Duration::ZERO,
-            is_for_rejection: matches!(action, Action::Reject(_)),
+            is_for_rejection: matches!(fault, Fault::Break(Action::Reject(_))),
         };
         self.breakpoint.update(|number| number + 1);
         self.calls.execute(Command::Set(self.breakpoint.get(), breakpoint)).await
@@ -272,6 +273,10 @@ impl<'a> Bench<'a> {
             self.calls.execute(Command::Poll).await?;
         }
         let is_late = answered.get().is_some();
+        let Fault::Break(action) = probe.fault else {
+            sleep(OVERLAP).await;
+            return Ok(Some(Hit { probe: probe.clone(), passing: Effect::default(), is_late }));
+        };
         // While the call is held, the data is in a state on the way.
         let has_committed =
             self.calls.since(from_s).await?.iter().any(|(call, _)| call.access == CallAccess::Commit);
@@ -279,8 +284,8 @@ impl<'a> Bench<'a> {
             true => self.effect_since(before).await?,
             false => Effect::default(),
         };
-        self.calls.execute(Command::Apply(number, probe.action, 1)).await?;
-        if probe.action == Action::Lose {
+        self.calls.execute(Command::Apply(number, action, 1)).await?;
+        if action == Action::Lose {
             sleep(LOSS).await;
         }
         Ok(Some(Hit { probe: probe.clone(), passing, is_late }))

@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, fmt};
 
 use loadgen_calls::{Access, Phase, Protocol, control::Action, name::UNNAMED};
+use loadgen_client::Twice;
 use loadgen_data::Effect;
 use loadgen_record::calls::CallCount;
-use loadgen_scenario::fault::{BreakCall, CallPoint, FaultKind};
+use loadgen_scenario::fault::{BreakCall, CallPoint, Duplicate, FaultKind};
 
 /// Of the repeats of a call, this many at the start and the last are broken.
 const FIRST_REPEATS: usize = 2;
@@ -16,23 +17,40 @@ pub(super) struct Probe {
     pub(super) point: CallPoint,
     /// How many such calls pass first.
     pub(super) skip: usize,
-    pub(super) action: Action,
+    pub(super) fault: Fault,
     /// Probes of a lower rank come first. Those of rank 0 are at the calls that make a change last.
     pub(super) rank: u8,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Fault {
+    Break(Action),
+    /// The request is sent twice. The call is only held for a moment, so that a second copy can catch up with the first.
+    Duplicate(Twice),
 }
 
 impl Probe {
     /// The type of its fault.
     pub(super) fn fault(&self) -> &'static str {
-        FaultKind::from(BreakCall::once(self.action)).name()
+        match self.fault {
+            Fault::Break(action) => FaultKind::from(BreakCall::once(action)).name(),
+            Fault::Duplicate(_) => FaultKind::from(Duplicate::default()).name(),
+        }
+    }
+
+    pub(super) fn twice(&self) -> Option<Twice> {
+        if let Fault::Duplicate(twice) = self.fault { Some(twice) } else { None }
     }
 }
 
 impl fmt::Display for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.fault())?;
-        if let Action::Reject(status) = self.action {
-            write!(f, " with {status}")?;
+        match self.fault {
+            Fault::Break(Action::Reject(status)) => write!(f, " with {status}")?,
+            Fault::Break(_) => {}
+            Fault::Duplicate(Twice::InARow) => return f.write_str(" in a row"),
+            Fault::Duplicate(Twice::Together) => return f.write_str(" together"),
         }
         write!(f, " at {}", self.point)?;
         if self.skip > 0 { write!(f, ", number {}", self.skip + 1) } else { Ok(()) }
@@ -81,11 +99,24 @@ pub(super) fn all(samples: &[Vec<CallCount>], idle: &[CallCount]) -> Vec<Probe> 
         probes.extend(possible.map(|(_, phase, action, rank)| Probe {
             point: call.point(phase),
             skip,
-            action,
+            fault: Fault::Break(action),
             rank,
         }));
     }
     probes
+}
+
+/// The probes that send a request twice. They hold the first of its `probes`' calls that makes a change last.
+pub(super) fn duplicates(probes: &[Probe]) -> Vec<Probe> {
+    let held = probes.iter().min_by_key(|probe| probe.rank);
+    let both = |held: &Probe| {
+        [Twice::InARow, Twice::Together].map(|twice| Probe {
+            fault: Fault::Duplicate(twice),
+            rank: 0,
+            ..held.clone()
+        })
+    };
+    held.into_iter().flat_map(both).collect()
 }
 
 /// The calls that are a part of a request's effect, since no table may show them, as with a mail. Each has the number of
@@ -126,7 +157,8 @@ impl Deliveries {
 
     /// Adds those that have arrived to an effect, given the calls that began and the probe that has hit.
     pub(super) fn add_to(&self, effect: &mut Effect, calls: &[CallCount], hit: Option<&Probe>) {
-        let stopped = hit.filter(|probe| probe.point.phase == Phase::Request).map(|probe| &probe.point.call);
+        let stops = |probe: &&Probe| probe.point.phase == Phase::Request && probe.twice().is_none();
+        let stopped = hit.filter(stops).map(|probe| &probe.point.call);
         for (name, needed) in &self.0 {
             let is_stopped = stopped.is_some_and(|call| delivery(&call.callee, &call.name) == *name);
             if count_delivered(calls, name) >= needed + usize::from(is_stopped) {
@@ -186,8 +218,12 @@ mod tests {
         for (turns, phase, expected) in
             [(6, Phase::Request, true), (5, Phase::Reply, true), (5, Phase::Request, false)]
         {
-            let probe =
-                Probe { point: sample[0].point(phase), skip: turns - 1, action: Action::Reset, rank: 0 };
+            let probe = Probe {
+                point: sample[0].point(phase),
+                skip: turns - 1,
+                fault: Fault::Break(Action::Reset),
+                rank: 0,
+            };
             let mut effect = Effect::default();
             needed.add_to(&mut effect, &sample[..turns], Some(&probe));
             assert_eq!(!effect.is_empty(), expected, "{probe}");

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use loadgen_client::Twice;
 use loadgen_data::{Deviation, Expectation, Judgement};
 use loadgen_record::quantity::counted;
 use tokio::time::{Instant, sleep};
@@ -80,7 +81,7 @@ impl<'a> Prober<'a> {
         probed: &'a mut Probed,
         usual_s: &'a mut Vec<(f64, f64)>,
     ) -> Self {
-        let (deadline, grace) = (Instant::now() + order.time_limit, bench.convergence);
+        let (deadline, grace) = (Instant::now() + order.time_limit, bench.system.client.timeouts.convergence);
         Self { bench, order, tell, probed, usual_s, deadline, grace }
     }
 
@@ -178,6 +179,9 @@ impl<'a> Prober<'a> {
             subject.replies.push(reply);
         }
         subject.probes = probe::all(&calls, &self.bench.idle);
+        if self.bench.system.idempotent_requests().contains(&target.name) {
+            subject.probes.splice(..0, probe::duplicates(&subject.probes));
+        }
         subject.probes.retain(|probe| self.order.excluded.iter().all(|fault| fault != probe.fault()));
         if let Some(place) =
             subject.probes.iter().position(|probe| Some(probe.to_string()) == self.order.first)
@@ -320,9 +324,19 @@ impl<'a> Prober<'a> {
         if suspect.is_none_or(|one| self.is_known(&subject.signature(&one), probe)) {
             return Ok(Ok(()));
         }
+        let mut is_allowed = false;
+        if probe.twice() == Some(Twice::InARow) {
+            // Two copies at once would show the same, and no race.
+            subject.probes.retain(|probe| probe.twice().is_none());
+            // HTTP lets each PUT add a revision.
+            is_allowed = !self.bench.system.stated_idempotent_requests().contains(&subject.target.name);
+        }
         let span_s = (made.attempt.from_s, self.bench.now_s());
         let works = self.control(subject).await?;
         let Some(mut deviation) = subject.judge(&made.attempt, &made.reply) else { return Ok(works) };
+        if is_allowed {
+            deviation.judgement = Judgement::Review;
+        }
         let (mut failed, mut runs) = (1, 1);
         if works.is_ok() && deviation.judgement != Judgement::Review {
             // What an earlier probe had left may have caused it.

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, collections::BTreeSet, time::Duration};
 
-use loadgen_client::{FlowRun, Op, Turn};
+use loadgen_client::{FlowRun, Op, Turn, Twice};
 use loadgen_scenario::{
     Scenario, UserSystem,
     client::{Driving, Flow},
@@ -113,7 +113,7 @@ impl<'a> Sender<'a> {
             for _ in 0..2 {
                 let began = Instant::now();
                 if let Ok(ready) = self.lead_to(*last).await {
-                    self.send(ready).await;
+                    self.send(ready, None).await;
                 }
                 took_s = began.elapsed().as_secs_f64();
             }
@@ -163,10 +163,10 @@ impl<'a> Sender<'a> {
     }
 
     /// Sends the request, and also returns its error. What the page after a redirect creates is no part of the request.
-    pub(super) async fn send(&self, ready: Ready<'_>) -> (Reply, Option<String>) {
+    pub(super) async fn send(&self, ready: Ready<'_>, twice: Option<Twice>) -> (Reply, Option<String>) {
         let (client, deadline) = (self.run.client(), Instant::now() + self.timeout);
         client.take_exchanged();
-        let turn = Turn { stops_at_redirect: true, ..self.turn() };
+        let turn = Turn { stops_at_redirect: true, twice, ..self.turn() };
         let answered = match ready {
             Ready::Single(op) => client.ask_as(turn, self.run.node(), &op, deadline).await,
             Ready::Step(mut run) => run.send(turn, deadline, || Some(self.run.start)).await,

@@ -110,11 +110,18 @@ impl UserSystem {
     }
 
     /// The requests that may be sent twice. Reads are left out, since the load repeats them anyway.
-    pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
-        let Driving::Http(requests) = &self.client.driving else { return Vec::new() };
+    pub fn idempotent_requests(&self) -> Vec<&'static str> {
         // To most checkers, a write that takes effect twice is an anomaly, whatever its method.
-        let trusts_method =
-            self.workload.model == Model::Set || !ModelSpec::of(self.workload.model).is_checked();
+        self.repeatable(self.workload.model == Model::Set || !ModelSpec::of(self.workload.model).is_checked())
+    }
+
+    /// The requests that are idempotent by their key or by the user's word, and not only by their method.
+    pub fn stated_idempotent_requests(&self) -> Vec<&'static str> {
+        self.repeatable(false)
+    }
+
+    fn repeatable(&self, trusts_method: bool) -> Vec<&'static str> {
+        let Driving::Http(requests) = &self.client.driving else { return Vec::new() };
         let may_repeat = |request: &Request| {
             let mut headers = request
                 .headers
