@@ -162,6 +162,11 @@ impl Rules {
     }
 }
 
+/// How long the load of each copy lasts.
+pub(crate) fn length(base: &Scenario) -> Result<Duration> {
+    Ok(without_faults(base, false, 0)?.load.length())
+}
+
 /// `None` if the user has interrupted it. With `has_duration`, each load lasts as long as the scenario's.
 pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Pool) -> Result<Option<Rules>> {
     let first = without_faults(base, has_duration, 0)?;

@@ -25,6 +25,8 @@ const GUESSED_TIMEOUT: Duration = Duration::from_secs(2);
 const UTILISATION: [f64; 2] = [0.7, 0.5];
 /// The timeout is then this many times the longest flow.
 const TIMEOUT_FACTOR: f64 = 10.0;
+/// After probes, rules are learned only if that takes no longer than this, or than the time limit.
+const LEARNING_LIMIT: Duration = Duration::from_secs(180);
 
 pub(crate) async fn hunt(args: &HuntArgs, mut request: Request, pool: &Pool) -> Result<Summary> {
     let mut probed = Summary::default();
@@ -53,6 +55,18 @@ pub(crate) async fn hunt(args: &HuntArgs, mut request: Request, pool: &Pool) -> 
 }
 
 async fn add_rules(args: &HuntArgs, request: &mut Request, probed: &Summary, pool: &Pool) -> Result<()> {
+    let start =
+        probed.probes.as_ref().filter(|one| one.probes > 0).map(|one| Duration::from_secs_f64(one.start_s));
+    if let Some(start) = start
+        && let needed = 2 * (start + learn::length(&request.base)?)
+        && needed > args.time_limit.max(LEARNING_LIMIT)
+    {
+        console::aside(format_args!(
+            "warning: only the probes check the data, because learning rules would take {} s; a longer --time-limit allows that",
+            needed.as_secs()
+        ));
+        return Ok(());
+    }
     match learn::from_two_runs(&request.base, false, pool).await {
         Ok(Some(rules)) => {
             let file = args.common.run.output.join(format!("{}-rules.toml", args.common.run.name()));
@@ -60,7 +74,7 @@ async fn add_rules(args: &HuntArgs, request: &mut Request, probed: &Summary, poo
             console::remark(format_args!("{}; they are in {}", rules.totals(), file.display()));
             request.base = rules.add_to(&request.base)?;
         }
-        Err(HuntError::NothingLearned(why)) if probed.probes.as_ref().is_some_and(|one| one.probes > 0) => {
+        Err(HuntError::NothingLearned(why)) if start.is_some() => {
             console::aside(format_args!("warning: only the probes check the data: {why}"));
         }
         result => _ = result?,

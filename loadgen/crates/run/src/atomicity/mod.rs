@@ -60,6 +60,8 @@ pub struct Probed {
     pub unchecked: Vec<String>,
     /// How long the system takes without a fault.
     pub latency: Latency,
+    /// How long it has taken to start, s.
+    pub start_s: f64,
 }
 
 /// How long the flows and single requests of the load take alone.
@@ -154,10 +156,11 @@ pub async fn probe(
     order: &Order,
     tell: &dyn Fn(String),
 ) -> Result<Probed, RunError> {
-    let redaction = Redaction::new(&options.scenario, &options.out)?;
+    let (redaction, began) = (Redaction::new(&options.scenario, &options.out)?, std::time::Instant::now());
     let run = DryRun::start(options, system).await.map_err(|error| redaction.error(error))?;
     run.set_up(&mut |_| {}).await.map_err(|error| redaction.error(error.into()))?;
     let (mut probed, mut usual_s, stop) = (Probed::default(), Vec::new(), watch::channel(false));
+    probed.start_s = began.elapsed().as_secs_f64();
     let access = run.system.rules.databases(&stop.1);
     let result = async {
         let sender = Sender::new(&run, &options.scenario, system);
