@@ -158,7 +158,9 @@ impl Effect {
 fn value(column: &Column, ids: &Range<i64>, old: Option<&Cell>, new: &Cell) -> Option<(Aspect, String)> {
     let (name, text) = (column.name.clone(), new.as_deref());
     let Some(old) = old else {
-        return text.filter(|text| !is_blank(text)).map(|text| (Aspect::Value(name), text.to_owned()));
+        // A row with the ID 0 may exist.
+        let is_set = |text: &&str| column.references.is_some() || !is_blank(text);
+        return text.filter(is_set).map(|text| (Aspect::Value(name), text.to_owned()));
     };
     // A rollback leaves a gap in a sequence, so the distance between two IDs says nothing.
     let is_id = column.references.is_some()

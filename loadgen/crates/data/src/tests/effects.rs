@@ -98,3 +98,20 @@ pub(super) async fn a_journal_shows_the_changes_of_a_large_table(site: &Site) {
     assert_eq!(twice.differences, [["change of stock in updated rows of l'arge", "-1", "-2"]]);
     assert!(format!("{:?}", tracker.read(site).await.unwrap()).len() < 100_000);
 }
+
+#[tokio::test]
+async fn a_reference_to_the_row_with_the_id_0_is_set() {
+    let site = Site::sqlite();
+    let schema = "CREATE TABLE items (id INTEGER PRIMARY KEY); INSERT INTO items VALUES (0), (1), (2);
+                  CREATE TABLE orders (id INTEGER PRIMARY KEY, item INT REFERENCES items)";
+    site.execute(schema).await;
+    let tracker = Tracker::begin(&site, std::slice::from_ref(&site.database), true).await.unwrap();
+    let order =
+        async |item| effect(&site, &tracker, &format!("INSERT INTO orders (item) VALUES ({item})")).await;
+    let mut expectation = Expectation::default();
+    for item in ["1", "2"] {
+        expectation.add_sample(order(item).await);
+    }
+    assert_eq!(expectation.judge(&order("0").await, true), None);
+    assert!(expectation.judge(&order("NULL").await, true).is_some());
+}

@@ -281,10 +281,11 @@ impl<'a> Prober<'a> {
                     && self.accepted(&signature, probe).is_none()
             })
         };
-        if may_heal(attempt).is_some() {
+        if let Some(Deviation { subjects, .. }) = may_heal(attempt) {
             let (name, from_s) = (subject.target.name, self.bench.now_s());
             (self.tell)(format!(
-                "{name} is incomplete after {probe}; waiting up to {:?} for a repair",
+                "{name} is incomplete in {} after {probe}; waiting up to {:?} for a repair",
+                Vec::from_iter(subjects).join(", "),
                 self.grace
             ));
             let is_done = |attempt: &Attempt| may_heal(attempt).is_none() && attempt.quiet() >= PATIENCE / 2;

@@ -139,7 +139,8 @@ impl<'a> Sender<'a> {
         let turn = self.turn();
         let op = Op {
             f: target.name,
-            key: Some((turn.number % u64::from(self.keys)) as u32),
+            // In a row, a 0 would look like a column that was never set.
+            key: Some((self.keys - 1).min(1 + turn.number as u32 % (self.keys - 1).max(1))),
             value: turn.number.into(),
         };
         let Some((f, flow, index)) = target.step else { return Ok(Ready::Single(op)) };
