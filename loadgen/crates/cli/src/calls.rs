@@ -10,7 +10,9 @@ use loadgen_scenario::fault::CLIENTS;
 const MAX_LINES: usize = 60;
 
 const WITHOUT_TLS: &str = "To turn it off, start the server with:\n  MySQL: --tls-version=''\n  MariaDB: --skip-ssl\n  PostgreSQL: -c ssl=off\n\
-                           Clients that insist on it need ssl-mode=DISABLED or sslmode=disable. Others need a URL such as http:// or amqp://";
+                           Clients that insist on it need ssl-mode=DISABLED or sslmode=disable. Others need a URL such as http:// or amqp://.\n\
+                           Without TLS, MySQL's login needs the server's public key: give the client --get-server-public-key, in JDBC \
+                           allowPublicKeyRetrieval=true, and in PyMySQL the package cryptography";
 
 /// The calls that each request has caused, and the others. Requests were sent one at a time, so a call belongs to the one
 /// that its caller was serving. `sent` has the scenario's names of requests, and when each was under way, s.

@@ -30,10 +30,12 @@ pub(super) fn detect(bytes: &[u8]) -> bool {
     let mut is_request = || {
         let (size, key, version, _) =
             (fields.number(4)?, fields.number(2)?, fields.number(2)?, fields.take(4)?);
-        let is_named = fields.prefixed(2).is_some_and(|client| {
-            !client.is_empty() && client.iter().all(|byte| (b' '..=b'~').contains(byte))
-        });
-        Some(is_named && key < 100 && version < 30 && (10..=1 << 27).contains(&size))
+        let is_plausible = match (Body { fields: Fields(fields.0), is_flexible: false }).string()? {
+            // Without the client's ID, few bytes tell, so the size has to be exact. ZooKeeper's first request begins with zeros.
+            [] => size + 4 == bytes.len() as u64 && (key, version) != (0, 0),
+            client => client.iter().all(|byte| (b' '..=b'~').contains(byte)),
+        };
+        Some(is_plausible && key < 100 && version < 30 && (10..=1 << 27).contains(&size))
     };
     is_request() == Some(true)
 }
@@ -207,4 +209,17 @@ fn frame(bytes: &[u8]) -> Result<(Fields<'_>, usize), Stop> {
     let (size, rest) = bytes.split_first_chunk().ok_or(Stop::Incomplete)?;
     let size = u32::from_be_bytes(*size) as usize;
     Ok((Fields(head(rest, size)?), size + 4))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_client_needs_no_id() {
+        let api_versions =
+            |size: u8, id: [u8; 2]| [[0, 0, 0, size, 0, 18, 0, 0, 0, 0, 0, 1].as_slice(), &id].concat();
+        for (size, id, expected) in [(10, [0, 0], true), (10, [255, 255], true), (11, [0, 0], false)] {
+            assert_eq!(super::detect(&api_versions(size, id)), expected, "{size} {id:?}");
+        }
+        assert!(!super::detect(&[[0, 0, 0, 45].as_slice(), &[0; 45]].concat()), "a new session of ZooKeeper");
+    }
 }
