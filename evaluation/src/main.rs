@@ -312,6 +312,19 @@ fn main() -> ExitCode {
 }
 
 impl Command {
+    fn uses_docker(&self) -> bool {
+        match self {
+            Self::Run { run, .. } => run.scenario.uses_docker(),
+            Self::Hunt(args) => args.uses_docker(),
+            Self::Replay(args) => args.uses_docker(),
+            Self::Learn(args) => args.uses_docker(),
+            Self::Try(args) => args.uses_docker(),
+            Self::Resume(args) => args.uses_docker(),
+            Self::Regress(args) => args.uses_docker(),
+            _ => false,
+        }
+    }
+
     /// The JUnit file that it is to write.
     fn junit(&self) -> Option<&Path> {
         match self {
@@ -328,6 +341,11 @@ impl Command {
 
 /// Carries out a command, and returns its exit code.
 fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
+    if command.uses_docker()
+        && let Some(code) = loadgen_cli::relocation::relocate()?
+    {
+        return Ok(code);
+    }
     if let Command::Run { paper: true, .. }
     | Command::Report { paper: true, .. }
     | Command::Overlay { paper: true, .. } = command

@@ -62,7 +62,7 @@ pub(crate) fn data(run: &RunDirectory) -> Option<&'static str> {
     if run.kept.iter().any(|path| path != file::SOURCES) {
         return Some("kept in nodes/*/data");
     }
-    let has_disks = ![Manifest::EXISTING, "simulated"].contains(&run.manifest.driver.as_str());
+    let has_disks = ![Manifest::EXISTING, "simulated", "kubernetes"].contains(&run.manifest.driver.as_str());
     has_disks.then_some("not in the run directory; --keep-data always keeps it")
 }
 

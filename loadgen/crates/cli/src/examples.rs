@@ -26,7 +26,7 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 17] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 18] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
     "openapi": "scenario.toml" "flows.toml" "openapi.yaml" "service.py";
@@ -43,6 +43,7 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 17] = examples! {
         "query.py" "local-images.sh";
     "job-queues": "scenario.toml" "compose.yaml" "Dockerfile" "requirements.txt" "main.py" "ledger.py" "with_arq.py"
         "with_dramatiq.py" "with_procrastinate.py" "with_rq.py" "with_saq.py";
+    "rolling-update": "scenario.toml" "naive.yaml" "draining.yaml";
     "last-write-wins": "scenario.toml" "store.py";
     "buggy-store": "scenario.toml" "bugs.py" "store.py" "raft.py" "machine.py" "storage.py" "network.py";
     "mongodb": "scenario.toml" "client.py";
@@ -112,7 +113,7 @@ pub fn init(InitArgs { name, folder, scenario, origin, workflow }: &InitArgs) ->
         );
     }
     fs::create_dir_all(&folder).with_context(|| format!("{}: cannot be created", folder.display()))?;
-    let has_containers = files.iter().any(|(file, _)| *file == "compose.yaml");
+    let has_containers = files.iter().any(|(file, _)| ["compose.yaml", "naive.yaml"].contains(file));
     let sets_network = files.iter().any(|(_, text)| text.contains("\n[node]\nnetwork = "));
     let isolates = !has_containers && !sets_network && can_isolate()?;
     for (file, text) in files {

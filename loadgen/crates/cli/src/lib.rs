@@ -11,6 +11,7 @@ mod http;
 pub mod node;
 mod play;
 pub mod recording;
+pub mod relocation;
 mod scenario;
 mod shell;
 mod summary;
@@ -352,6 +353,13 @@ pub fn main(cli: Cli) -> ExitCode {
 }
 
 fn dispatch(command: Command) -> ExitCode {
+    if matches!(&command, Command::Run { run, .. } if run.scenario.uses_docker()) {
+        match relocation::relocate() {
+            Ok(None) => {}
+            Ok(Some(code)) => return code,
+            Err(error) => return unusable(&error),
+        }
+    }
     match command {
         Command::Node(command) => node::main(&command),
         Command::Faults { json } => list_faults(json),

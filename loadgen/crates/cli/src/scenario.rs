@@ -162,6 +162,15 @@ impl ScenarioArgs {
         })
     }
 
+    /// Whether the scenario has the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        // The faults of a search for the capacity have no time yet.
+        let settings = || self.set.iter().map(|(key, typed)| crate::values::set(key, typed)).collect();
+        let changes = |text: &ScenarioText| self.all_changes(text).unwrap_or_else(|_| settings());
+        self.http.url.is_none()
+            && crate::relocation::uses_docker_after(self.file.as_deref(), self.driver, changes)
+    }
+
     /// Whether `--duration` is given.
     pub fn has_duration(&self) -> bool {
         self.duration.is_some()

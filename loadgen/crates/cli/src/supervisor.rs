@@ -39,7 +39,7 @@ const NOT_STARTED: u8 = 127;
 
 /// Runs a [`Launch`], which is in this file; with `-`, in the environment. With `@network`, keeps an isolated network.
 /// With `@disk`, serves a faulty disk. With `@links`, disturbs the links of a container. With `@firewall`, closes the
-/// networks of a Compose project, and with `@measure`, measures its data.
+/// networks of a Compose project, and with `@measure`, measures its data. `@files` and `@enter` relocate a command, and the other roles work in pods.
 pub(super) fn main(config: &Path) -> ExitCode {
     match config.to_str() {
         Some("@disk") => return loadgen_sandbox::disk::server_main(),
@@ -47,6 +47,18 @@ pub(super) fn main(config: &Path) -> ExitCode {
         Some("@network") => return network::keeper_main(),
         Some("@firewall") => return network::firewall::main(),
         Some("@measure") => return loadgen_drivers::docker::measure_main(),
+        Some("@tunnel") => return loadgen_drivers::kubernetes::tunnel::main(),
+        Some(role @ ("@pod" | "@pack" | "@unpack")) => {
+            return loadgen_drivers::kubernetes::helper::main(role);
+        }
+        Some("@files") => return loadgen_drivers::docker::files_main(),
+        Some("@enter") => {
+            let Err(error) = loadgen_sandbox::mirror::enter();
+            console::error(format!(
+                "cannot use the files of your machine in the engine's container: {error}"
+            ));
+            return ExitCode::from(2);
+        }
         _ => {}
     }
     let launch = read(config);

@@ -39,12 +39,23 @@ pub struct TryArgs {
     recording: Option<PathBuf>,
 }
 
+impl TryArgs {
+    fn file(&self) -> PathBuf {
+        if self.file.is_dir() { self.file.join("scenario.toml") } else { self.file.clone() }
+    }
+
+    /// Whether the scenario has the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        crate::relocation::uses_docker(Some(&self.file()), None, &self.set)
+    }
+}
+
 /// Tries a scenario. Exits with 1 if something is wrong, and then keeps the logs.
 ///
 /// # Errors
 /// If the scenario is invalid, describes no system, or needs isolation that this machine forbids.
 pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
-    let file = if args.file.is_dir() { args.file.join("scenario.toml") } else { args.file.clone() };
+    let file = args.file();
     let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
     let text = ScenarioText::open(&file)?.with_default_stages();
     let scenario = text.scenario(&changes)?.settle()?;

@@ -1,7 +1,14 @@
 //! The capabilities of drivers: control of nodes, of the links between them, and of their disks and clocks. Also the
 //! description that a driver gives of its cluster.
 
-use std::{collections::BTreeMap, fmt, future::ready, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    future::ready,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
 use loadgen_calls::control::{Command, Event};
@@ -117,6 +124,15 @@ pub trait DiskControl: Sync {
 pub trait ProgramControl: Sync {
     /// Chooses the executable with which a node that is down will start. Its data stays.
     fn install(&self, node: NodeId, stage: ProgramStage) -> DriverFuture<'_>;
+}
+
+/// Replaces all nodes, as a deploy does.
+pub trait Rollout: Sync {
+    /// Begins that.
+    fn begin(&self) -> DriverFuture<'_>;
+
+    /// Waits until the old nodes have ended, and the new ones are ready.
+    fn finish(&self) -> DriverFuture<'_>;
 }
 
 /// Sets the clocks of nodes.
@@ -288,6 +304,11 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
+    /// The rolling updates of the nodes, if they are pods.
+    fn rollout(&self) -> Option<&dyn Rollout> {
+        None
+    }
+
     /// The nodes' clocks, if each has its own.
     fn clocks(&self) -> Option<&dyn ClockControl> {
         None
@@ -300,6 +321,16 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
 
     /// How load generators reach the nodes from outside.
     fn access(&self) -> NodeAccess;
+
+    /// The routes of load generators, if they always run [inside](Self::inside) and have others than the run.
+    fn routes_inside(&self) -> Option<HashMap<String, String>> {
+        None
+    }
+
+    /// Fetches the wrong answers that such load generators have seen so far.
+    fn catch_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
 
     /// The network that carries bytes to the nodes from outside, below TLS and routes.
     fn transport(&self) -> Arc<dyn Network> {

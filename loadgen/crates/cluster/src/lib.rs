@@ -12,10 +12,12 @@ pub mod exec;
 pub mod launch;
 pub mod link;
 pub mod log;
+pub mod manifests;
 pub mod mask;
 pub mod operator;
 pub mod options;
 pub mod pool;
+pub mod relocation;
 pub mod requests;
 pub mod retention;
 pub mod sdk;
@@ -26,7 +28,7 @@ pub mod work;
 pub use driver::{
     CallControl, ClockControl, Cluster, Containers, DIRECT, Description, DiskControl, LinkControl,
     MachineControl, NodeControl, NodeState, NodeStates, Operator, PROXIED, PROXIED_TO_HOSTS,
-    PROXIED_UNFILTERED, ProgramControl, Usage, WrongClock,
+    PROXIED_UNFILTERED, ProgramControl, Rollout, Usage, WrongClock,
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{

@@ -18,13 +18,15 @@ pub enum Driver {
     Docker,
     /// Each node is a container on one of several machines.
     Hosts,
+    /// Each node is a pod, in a new namespace of kubectl's current context.
+    Kubernetes,
     /// All nodes run in one deterministic simulation.
     Simulated,
 }
 
 impl Driver {
     /// Every driver, in the order in which messages list them.
-    pub const ALL: [Self; 4] = [Self::Process, Self::Docker, Self::Hosts, Self::Simulated];
+    pub const ALL: [Self; 5] = [Self::Process, Self::Docker, Self::Hosts, Self::Kubernetes, Self::Simulated];
 
     /// The name used in scenarios and reports.
     pub fn name(self) -> &'static str {
@@ -32,6 +34,7 @@ impl Driver {
             Self::Process => "process",
             Self::Docker => "docker",
             Self::Hosts => "hosts",
+            Self::Kubernetes => "kubernetes",
             Self::Simulated => "simulated",
         }
     }

@@ -4,13 +4,14 @@
 use std::{
     ffi::OsString,
     fs::{self, File, Permissions},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     io,
     os::unix::{fs::PermissionsExt as _, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
-use crate::retention::remove_folder;
+use crate::{relocation, retention::remove_folder};
 
 const SUFFIX: &str = ".veil-work";
 /// This file is written once the folder is locked.
@@ -18,9 +19,14 @@ const GITIGNORE: &str = ".gitignore";
 /// Removes the folder once its input ends, as it does when the run is killed. By then, the nodes may still be ending.
 const GUARD: &str = r#"read -r line; for attempt in 1 2 3; do sleep 1; rm -rf -- "$1"; done"#;
 
-/// The work folder of a run directory. It is on the same disk, which the user has chosen.
+/// The work folder of a run directory. It is on the same disk, which the user has chosen, unless containers cannot mount that.
 pub fn of(run: &Path) -> PathBuf {
     let name = [".".as_ref(), run.file_name().unwrap_or_default(), SUFFIX.as_ref()];
+    if relocation::is_relocated() {
+        // Runs in different folders may have the same name.
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(run);
+        return Path::new(relocation::SHARED).join(format!("{hash:x}{SUFFIX}"));
+    }
     run.with_file_name(OsString::from_iter(name))
 }
 
@@ -39,7 +45,7 @@ impl WorkFolder {
     /// If it exists, or cannot be created.
     pub fn create(run: &Path) -> io::Result<Self> {
         let path = of(run);
-        for entry in fs::read_dir(veil_env::files::folder_of(run))?.flatten() {
+        for entry in fs::read_dir(veil_env::files::folder_of(&path))?.flatten() {
             let is_begun = entry.file_name().to_string_lossy().ends_with(SUFFIX)
                 && entry.path().join(GITIGNORE).exists();
             if is_begun && File::open(entry.path()).is_ok_and(|folder| folder.try_lock().is_ok()) {

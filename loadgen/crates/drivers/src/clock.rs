@@ -39,6 +39,11 @@ const NO_READS: &str = "the node did not read the time of day, or did so with sy
 /// # Errors
 /// If it cannot.
 pub fn check(for_containers: bool) -> Result<(), DriverError> {
+    if for_containers && loadgen_cluster::relocation::is_relocated() {
+        return Err(DriverError::new(
+            "changing the clocks of containers needs a Docker engine that runs as root on this machine",
+        ));
+    }
     if for_containers && !geteuid().is_root() {
         return Err(DriverError::new(
             "changing the clocks of containers needs root, to trace their processes with ptrace; the group `docker` is not enough, so run with sudo",

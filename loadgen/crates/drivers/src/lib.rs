@@ -1,5 +1,6 @@
-//! The driver `process`, the drivers for containers in [`docker`], and what they share.
+//! The driver `process`, the drivers for containers in [`docker`] and [`kubernetes`], and what they share.
 
+mod agent;
 pub mod clock;
 pub mod disks;
 pub mod docker;
@@ -7,6 +8,8 @@ pub mod fabric;
 pub mod footprint;
 pub mod gates;
 pub mod isolated;
+mod json;
+pub mod kubernetes;
 pub mod log_times;
 mod process;
 pub mod procfs;

@@ -124,8 +124,11 @@ impl Audit<'_> {
 
     /// Finds requests that were sent to a node, and succeeded, while a fault should have kept it from answering.
     fn contradictions(&self, history: impl Iterator<Item = HistoryRecord>) -> Vec<EvidenceRow> {
-        let windows = self
-            .windows(|event| FaultKind::named(&event.detail).is_some_and(|kind| kind.properties().silences));
+        // Kubernetes does not wait for the heal to replace a pod.
+        let silences = |kind: FaultKind| {
+            kind.properties().silences && !(kind.ends_process() && self.scenario.cluster.has_manifests())
+        };
+        let windows = self.windows(|event| FaultKind::named(&event.detail).is_some_and(silences));
         if windows.is_empty() {
             return Vec::new();
         }

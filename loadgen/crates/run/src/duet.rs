@@ -70,6 +70,9 @@ impl Obstacle {
             _ if scenario.cluster.is_running() => Some(Self::Running),
             _ if scenario.load.arrival == Arrival::Closed => Some(Self::ClosedLoop),
             Some(Source::Image(_)) if !is_confined => Some(Self::Open("the open network of node.image")),
+            Some(Source::Manifests(_)) if scenario.cluster.node()?.has_egress => {
+                Some(Self::Open("node.egress"))
+            }
             Some(Source::Compose(project)) => [
                 (project.external == External::Shared, "node.external"),
                 (project.egress == Egress::Allowed && !is_confined, "node.egress"),

@@ -19,10 +19,15 @@ const GITIGNORE: &str = ".gitignore";
 /// The folders that belong to the user of `sudo` when this process ends.
 static RESULTS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// The IDs of the user and the group that have started this process with `sudo`.
+/// The IDs of the user and the group that have started this process with `sudo`. In Veil's image, those of the mounted folder.
 fn sudo_user() -> Option<(u32, u32)> {
     let id = |name| std::env::var(name).ok()?.parse().ok();
-    id("SUDO_UID").zip(id("SUDO_GID")).filter(|_| rustix::process::geteuid().is_root())
+    let of_folder = || {
+        std::env::var_os("VEIL_IMAGE")
+            .and_then(|_| fs::metadata(".").ok())
+            .map(|found| (found.uid(), found.gid()))
+    };
+    id("SUDO_UID").zip(id("SUDO_GID")).or_else(of_folder).filter(|_| rustix::process::geteuid().is_root())
 }
 
 fn give_to_user(path: &Path) {

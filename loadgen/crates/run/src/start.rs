@@ -10,23 +10,68 @@ use loadgen_cluster::{
 use loadgen_drivers::{
     Processes, Servers,
     docker::{ContainerCluster, Origin},
+    kubernetes::{self, PodCluster, PodOptions},
 };
-use loadgen_scenario::{BuiltInServer, Database, Target, fault::Capability};
+use loadgen_scenario::{
+    BuiltInServer, Database, Fault, Scenario, Target,
+    fault::{Capability, ProcessState},
+};
 use loadgen_veil::{Libraries, SimulatedCluster, StartOptions, VeilNodes};
 use loadgen_workload::systems::{Store, SystemError};
 use veil_env::network::{Tcp, loopback::Loopback};
 
 use crate::{RunError, RunOptions, progress::Step};
 
-/// Has a driver run the nodes of any system: as containers if they have an origin, or else as processes.
+/// The repository whose image a release uses. The release workflow names it.
+const REPOSITORY: Option<&str> = option_env!("VEIL_REPOSITORY");
+
+/// What the nodes of a system run in.
+pub(crate) enum Site {
+    Processes,
+    Containers(Origin),
+    Pods(PodOptions, kubernetes::Origin),
+}
+
+impl Site {
+    /// Pods of this origin.
+    pub(crate) fn pods(options: &RunOptions, origin: kubernetes::Origin) -> Self {
+        let (Scenario { cluster, faults, .. }, version) = (&options.scenario, env!("CARGO_PKG_VERSION"));
+        let released = || {
+            REPOSITORY.map_or("veil-evaluation".to_owned(), |name| format!("ghcr.io/{}", name.to_lowercase()))
+        };
+        let needs_signal =
+            |fault: &Fault| matches!(fault.kind.process_state(), ProcessState::Killed | ProcessState::Paused);
+        let system = cluster.user_system();
+        let files = system.iter().flat_map(|system| {
+            system
+                .possible_client_files()
+                .into_iter()
+                .filter(|path| path.is_file())
+                .chain([system.folder.clone()])
+        });
+        let env = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let pods = PodOptions {
+            image: cluster.image.clone().unwrap_or_else(|| format!("{}:{version}", released())),
+            has_egress: cluster.node().is_none_or(|node| node.has_egress),
+            sends_signals: options.chooser().is_some() || faults.iter().any(needs_signal),
+            files: files.collect(),
+            env: env.filter(|(name, _)| system.is_some_and(|system| system.names_variable(name))).collect(),
+        };
+        Self::Pods(pods, origin)
+    }
+}
+
+/// Has a driver run the nodes of any system.
 pub(crate) async fn launch(
     options: DriverOptions,
-    origin: Option<Origin>,
+    site: Site,
     system: Arc<dyn Blueprint>,
 ) -> Result<Arc<dyn Cluster>, DriverError> {
-    Ok(match origin {
-        Some(origin) => Arc::new(ContainerCluster::start(options, origin, system).await?),
-        None => Arc::new(Processes::start(options, system).await?),
+    Ok(match site {
+        Site::Containers(origin) => Arc::new(ContainerCluster::start(options, origin, system).await?),
+        Site::Pods(pods, origin) => Arc::new(PodCluster::start(options, pods, origin, system).await?),
+        Site::Processes => Arc::new(Processes::start(options, system).await?),
     })
 }
 
@@ -54,7 +99,7 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
 
 /// Starts Veil's nodes, and waits until they listen.
 pub(crate) async fn start_nodes(
-    driver: Driver,
+    run: &RunOptions,
     placing: DriverOptions,
     options: StartOptions,
     programs: NodePrograms,
@@ -64,11 +109,13 @@ pub(crate) async fn start_nodes(
         check_executable(program)
             .map_err(|reason| DriverError::new(format!("cluster.{key}: {}: {reason}", program.display())))?;
     }
-    if driver == Driver::Simulated {
-        return Ok(Arc::new(SimulatedCluster::start(options).await?));
-    }
-    let origin = (driver != Driver::Process).then_some(Origin::Executable);
-    launch(placing, origin, Arc::new(VeilNodes::new(&options, programs).await?)).await
+    let site = match run.scenario.cluster.driver {
+        Driver::Simulated => return Ok(Arc::new(SimulatedCluster::start(options).await?)),
+        Driver::Process => Site::Processes,
+        Driver::Docker | Driver::Hosts => Site::Containers(Origin::Executable),
+        Driver::Kubernetes => Site::pods(run, kubernetes::Origin::Veil),
+    };
+    launch(placing, site, Arc::new(VeilNodes::new(&options, programs).await?)).await
 }
 
 fn check_executable(program: &Path) -> Result<(), String> {
@@ -98,7 +145,7 @@ pub(crate) async fn start_store(
     let network = Arc::new(Loopback(Arc::new(Tcp::default())));
     let store = loadgen_workload::systems::connect(system, true, network, &addresses)?;
     let servers = Servers::new(servers, store.clone(), loadgen_workload::systems::greeting(system)).await?;
-    let cluster = launch(options, None, Arc::new(servers)).await?;
+    let cluster = launch(options, Site::Processes, Arc::new(servers)).await?;
     Ok(Started { cluster, store })
 }
 

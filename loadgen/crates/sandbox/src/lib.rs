@@ -7,5 +7,6 @@ pub mod disk;
 mod hold;
 pub mod intercept;
 mod memory;
+pub mod mirror;
 pub mod network;
 mod sys;

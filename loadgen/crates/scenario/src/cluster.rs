@@ -23,6 +23,7 @@ impl Cluster {
             nodes,
             driver: Driver::Process,
             hosts: Vec::new(),
+            image: None,
             limits: NodeLimits::default(),
             distance: Distance::default(),
         }
@@ -146,7 +147,12 @@ impl Cluster {
 
     /// Whether a client turns to another node by itself.
     pub fn fails_over(&self) -> bool {
-        self.client().is_some_and(|client| client.fails_over)
+        self.client().is_some_and(|client| client.fails_over) || self.has_manifests()
+    }
+
+    /// Whether the nodes are the pods behind a Service, which Kubernetes replaces by itself.
+    pub fn has_manifests(&self) -> bool {
+        matches!(self.source(), Some(Source::Manifests(_)))
     }
 
     /// Whether operations have the user's own names, and not those of a standard workload.

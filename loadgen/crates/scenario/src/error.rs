@@ -77,6 +77,14 @@ pub enum ScenarioError {
         "load.images: a folder cannot be combined with from = \"inside\" and the hosts driver: the hosts do not have it"
     )]
     NoFolderThere,
+    /// The load or a check needs this machine.
+    #[error("{key}: {what} is not available with the kubernetes driver; use the docker driver for that")]
+    NotInPods {
+        /// The key that asks for it.
+        key: &'static str,
+        /// What it asks for.
+        what: &'static str,
+    },
     /// The driver's nodes are not on loopback.
     #[error(
         "cluster.tls: false is not available with the {driver} driver: plain TCP is for nodes on loopback alone"

@@ -140,6 +140,8 @@ pub struct Cluster {
     pub driver: Driver,
     /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
     pub hosts: Vec<Host>,
+    /// The image with this executable, for the driver `kubernetes`; `None` for that of this release.
+    pub image: Option<String>,
     /// The resource limits of each node. They do not apply to processes.
     pub limits: NodeLimits,
     /// The round trips between nodes, and to the clients.

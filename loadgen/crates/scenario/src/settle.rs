@@ -34,7 +34,7 @@ impl Scenario {
             })?;
         }
         let driver = self.cluster.driver;
-        let has_network = matches!(driver, Driver::Docker | Driver::Hosts);
+        let has_network = matches!(driver, Driver::Docker | Driver::Hosts | Driver::Kubernetes);
         if self.load.from == Origin::Inside && !has_network {
             return Err(ScenarioError::NoInside { driver: driver.name() });
         }
@@ -52,6 +52,9 @@ impl Scenario {
         }
         if driver == Driver::Hosts {
             self.fits_on_hosts()?;
+        }
+        if driver == Driver::Kubernetes {
+            self.fits_in_pods()?;
         }
         if driver == Driver::Simulated {
             self.fits_in_one_process()?;
@@ -89,7 +92,11 @@ impl Scenario {
         let ignored = [
             ("cpus", cluster.limits.cpus.is_some() && !has_containers),
             ("memory", cluster.limits.memory_bytes.is_some() && !has_containers),
-            ("disk", cluster.limits.disk_bytes.is_some() && driver == Driver::Process),
+            (
+                "disk",
+                cluster.limits.disk_bytes.is_some() && matches!(driver, Driver::Process | Driver::Kubernetes),
+            ),
+            ("image", cluster.image.is_some() && driver != Driver::Kubernetes),
             ("hosts", !cluster.hosts.is_empty() && driver != Driver::Hosts),
         ];
         let keys = ignored.into_iter().filter(|(_, is_ignored)| *is_ignored);
@@ -143,6 +150,31 @@ impl Scenario {
             (Origin::Inside, Images::Folder(_)) => Err(ScenarioError::NoFolderThere),
             _ => Ok(()),
         }
+    }
+
+    /// Checks that the load needs nothing of this machine, since its generators are pods.
+    fn fits_in_pods(&self) -> Result<(), ScenarioError> {
+        let system = self.cluster.user_system();
+        let needs = [
+            ("load.mix", "fetch, thumbnail or story, which take peers,", self.load.has_peers()),
+            ("load.images", "a folder of photos", self.load.images != Images::Photos),
+            ("workload.name", "a workload of test commands", self.cluster.runs_commands()),
+            (
+                "client.command",
+                "a client program",
+                system.is_some() && self.cluster.http_requests().is_none(),
+            ),
+            ("rule", "a rule for a database", !self.cluster.data_rules().is_empty()),
+            (
+                "check",
+                "a check in a service",
+                system.is_some_and(|one| one.checks.iter().any(|check| check.service.is_some())),
+            ),
+        ];
+        needs
+            .into_iter()
+            .find(|need| need.2)
+            .map_or(Ok(()), |(key, what, _)| Err(ScenarioError::NotInPods { key, what }))
     }
 
     /// Checks that nothing needs more than the single process of a simulation.

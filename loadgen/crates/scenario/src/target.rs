@@ -230,6 +230,7 @@ impl Cluster {
                 Source::Commands => NodeKind::Commands,
                 Source::Image(_) => NodeKind::Image,
                 Source::Compose(_) => NodeKind::Compose,
+                Source::Manifests(_) => NodeKind::Manifests,
             },
             System::Veil(_) => NodeKind::Veil,
             System::BuiltIn(_) => NodeKind::BuiltIn,
@@ -290,6 +291,6 @@ impl Cluster {
         let name = name.strip_prefix(SERVICE_PREFIX).unwrap_or(name);
         let is_valid =
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-        is_valid && self.node_kind() == NodeKind::Compose
+        is_valid && matches!(self.node_kind(), NodeKind::Compose | NodeKind::Manifests)
     }
 }

@@ -45,6 +45,13 @@ pub struct ResumeArgs {
 }
 
 impl ResumeArgs {
+    /// Whether it uses the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        let runs = Index::read(&self.experiment).map(|index| index.runs).unwrap_or_default();
+        runs.iter()
+            .any(|run| run.scenario().is_ok_and(|one| one.cluster.driver == loadgen_scenario::Driver::Docker))
+    }
+
     /// The JUnit file that is asked for.
     pub fn junit(&self) -> Option<&Path> {
         self.junit.as_deref()

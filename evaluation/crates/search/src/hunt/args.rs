@@ -104,6 +104,11 @@ pub(crate) struct Request {
 }
 
 impl HuntArgs {
+    /// Whether it uses the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        self.common.run.scenario.uses_docker()
+    }
+
     /// The JUnit file that it is to write.
     pub fn junit(&self) -> Option<&Path> {
         self.common.junit.as_deref()

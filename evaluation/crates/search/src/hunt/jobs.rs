@@ -63,7 +63,7 @@ impl Jobs {
 fn may_share_state(scenario: &Scenario) -> bool {
     let cluster = &scenario.cluster;
     let is_shared = cluster.node().is_some_and(|node| match node.source {
-        Source::Compose(_) => true,
+        Source::Compose(_) | Source::Manifests(_) => true,
         Source::Commands => !node.uses_data_folder(),
         Source::Image(_) => false,
     });

@@ -81,6 +81,13 @@ pub struct LearnArgs {
     run: RunArgs,
 }
 
+impl LearnArgs {
+    /// Whether it uses the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        self.run.scenario.uses_docker()
+    }
+}
+
 /// Rules that two copies have obeyed.
 pub(crate) struct Rules {
     /// The tables `database` and `rule` of a scenario.

@@ -47,6 +47,11 @@ pub struct ReplayArgs {
 }
 
 impl ReplayArgs {
+    /// Whether it uses the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        self.common.run.scenario.uses_docker()
+    }
+
     /// The JUnit file that it is to write.
     pub fn junit(&self) -> Option<&Path> {
         self.common.junit.as_deref()

@@ -81,7 +81,7 @@ impl Disturbance {
     fn parts(self) -> (Option<f64>, f64) {
         let part = |ticks: u64| ticks as f64 / self.total.max(1) as f64;
         // The engine starts containers, so they look like processes of others.
-        let is_known = !matches!(self.driver, Driver::Docker | Driver::Hosts);
+        let is_known = !matches!(self.driver, Driver::Docker | Driver::Hosts | Driver::Kubernetes);
         (is_known.then(|| part(self.others)), part(self.stolen))
     }
 

@@ -63,6 +63,15 @@ pub struct RegressArgs {
 }
 
 impl RegressArgs {
+    /// Whether it uses the Docker driver.
+    pub fn uses_docker(&self) -> bool {
+        let (files, RunnerArgs { driver, set, .. }) = match &self.command {
+            Some(RegressCommand::Calibrate(args)) => (&args.scenarios, &args.runner_args),
+            _ => (&self.gate.scenarios, &self.gate.runner_args),
+        };
+        files.iter().any(|file| loadgen_cli::relocation::uses_docker(Some(file), *driver, set))
+    }
+
     /// The JUnit file that is asked for.
     pub fn junit(&self) -> Option<&Path> {
         self.gate.judging.junit()

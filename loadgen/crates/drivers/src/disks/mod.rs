@@ -38,6 +38,11 @@ const REMEDY: &str = "make it keep its data in `{{ data }}`, or with Compose in 
 /// # Errors
 /// If it cannot, with the remedy.
 pub fn check(for_containers: bool) -> Result<(), DriverError> {
+    if for_containers && loadgen_cluster::relocation::is_relocated() {
+        return Err(DriverError::new(
+            "disk faults on containers need a Docker engine that runs as root on this machine",
+        ));
+    }
     if for_containers && !geteuid().is_root() {
         return Err(DriverError::new(
             "disk faults on containers need root, to mount a file system over their volumes in the engine's folder; the group `docker` is not enough, so run with sudo",

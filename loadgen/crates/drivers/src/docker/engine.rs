@@ -21,6 +21,7 @@ use loadgen_cluster::{DriverError, Host};
 use tokio::process::Command;
 use veil_env::os_error::with_causes;
 
+pub(crate) use self::context::settings_folder;
 use self::{context::Endpoint, secure::SecureEngine, transport::Transport, tunnel::Tunnel};
 use crate::docker::error::{EngineError, failed};
 

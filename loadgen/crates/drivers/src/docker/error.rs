@@ -14,9 +14,23 @@ pub(crate) enum EngineError {
     NoAnswer { engine: String, reason: String },
     #[error(
         "the Docker engine {reason}, so this machine cannot reach the addresses of its containers; use an engine that runs \
-         as root on Linux, or run with --driver process"
+         as root on Linux, or the Docker driver with a scenario file"
     )]
     Isolated { reason: &'static str },
+    #[error(
+        "the Docker engine's containers cannot be reached from here, and Veil cannot run in one of them: {source}. That takes a \
+         container with /dev/fuse, the capability SYS_ADMIN and the engine's socket; or run with --driver process"
+    )]
+    NotRelocated { source: DriverError },
+    #[error(
+        "the containers of {engine} cannot be reached from here. Veil can run in one of them, but whoever controls that engine can then use \
+         your files and variables; to allow that, set VEIL_TRUST_ENGINE=1"
+    )]
+    Untrusted { engine: String },
+    #[error(
+        "Veil has to run in a container of the Docker engine, where it cannot read a pipe; save the scenario in a file"
+    )]
+    Pipe,
     #[error("ssh does not reach {engine}: {reason}")]
     NoTunnel { engine: String, reason: String },
     #[error("{path} cannot be used for TLS with a Docker engine: {reason}")]
@@ -27,8 +41,6 @@ pub(crate) enum EngineError {
     NoRoute { host: IpAddr, source: io::Error },
     #[error("the watchdog at {engine} does not start: {reason}")]
     NoWatchdog { engine: String, reason: String },
-    #[error("cannot inject network faults into {container}: {reason}")]
-    Agent { container: String, reason: String },
     #[error("the engine behind this socket is not the one that has started this container")]
     OtherEngine,
     #[error("a command or health check in {container} is still starting after {limit:?}")]

@@ -30,7 +30,7 @@ const DATABASE_ENDINGS: [&str; 4] = [".db", ".db3", ".sqlite", ".sqlite3"];
 
 /// Sends a node its files. Its container must exist, but not run.
 pub(crate) async fn send(engine: &Engine, container: &str, spec: &NodeSpec) -> Result<(), DriverError> {
-    upload(engine, container, FILES, pack(spec)?).await
+    upload(engine, container, FILES, pack(spec, Path::new(""))?).await
 }
 
 /// Lets any user of a container write to these folders.
@@ -50,29 +50,36 @@ pub(crate) async fn make_writable(
     upload(engine, container, "/", archive.into_inner().map_err(DriverError::new)?).await
 }
 
-async fn upload(engine: &Engine, container: &str, folder: &str, archive: Vec<u8>) -> Result<(), DriverError> {
+pub(crate) async fn upload(
+    engine: &Engine,
+    container: &str,
+    folder: &str,
+    archive: Vec<u8>,
+) -> Result<(), DriverError> {
     let into = UploadToContainerOptionsBuilder::default().path(folder).build();
     let sent = engine.docker.upload_to_container(container, Some(into), body_full(archive.into())).await;
     sent.map_err(failed(format!("send {container} its files")))
 }
 
-/// A tar archive of a node's files and secrets.
-fn pack(spec: &NodeSpec) -> Result<Vec<u8>, DriverError> {
+/// A tar archive of a node's files and secrets, in this folder.
+pub(crate) fn pack(spec: &NodeSpec, folder: &Path) -> Result<Vec<u8>, DriverError> {
     let mut archive = tar::Builder::new(Vec::new());
     for (name, text) in &spec.files {
         archive
-            .append_data(&mut header(text.len(), 0o644, 0), name, text.as_bytes())
+            .append_data(&mut header(text.len(), 0o644, 0), folder.join(name), text.as_bytes())
             .map_err(at_path(name.as_ref()))?;
     }
     for path in &spec.secrets {
         let bytes = fs::read(path).map_err(at_path(path))?;
         let name = path.file_name().unwrap_or_default();
-        archive.append_data(&mut header(bytes.len(), 0o400, USER), name, &*bytes).map_err(at_path(path))?;
+        archive
+            .append_data(&mut header(bytes.len(), 0o400, USER), folder.join(name), &*bytes)
+            .map_err(at_path(path))?;
     }
     archive.into_inner().map_err(DriverError::new)
 }
 
-fn header(size: usize, mode: u32, owner: u32) -> tar::Header {
+pub(crate) fn header(size: usize, mode: u32, owner: u32) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(tar::EntryType::Regular);
     header.set_size(size as u64);
@@ -171,7 +178,7 @@ pub(crate) async fn find(
 }
 
 /// Unpacks the files of an archive, without their folders.
-fn unpack(archive: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn unpack(archive: &Path, to: &Path) -> io::Result<()> {
     let mut archive = tar::Archive::new(File::open(archive)?);
     for entry in archive.entries()? {
         let mut entry = entry?;
@@ -195,9 +202,11 @@ mod tests {
         let key = folder.path().join("cluster.key");
         fs::write(&key, "secret").unwrap();
         let files = vec![("node.toml".to_owned(), "id = 1".to_owned())];
-        let packed =
-            pack(&NodeSpec { files, secrets: vec![key], ..NodeSpec::new(Vec::new(), Ready::Output) })
-                .unwrap();
+        let packed = pack(
+            &NodeSpec { files, secrets: vec![key], ..NodeSpec::new(Vec::new(), Ready::Output) },
+            Path::new(""),
+        )
+        .unwrap();
         let mut archive = tar::Archive::new(&packed[..]);
         let sent = archive.entries().unwrap().map(|entry| {
             let header = entry.unwrap().header().clone();

@@ -15,6 +15,7 @@ use futures_util::{StreamExt, future::BoxFuture};
 use loadgen_cluster::{
     DriverError,
     pool::{Handle, Launched, Launcher, Part},
+    relocation::is_relocated,
 };
 use tokio_util::io::StreamReader;
 
@@ -50,7 +51,7 @@ impl Inside {
         let engine = engines.iter().cycle().nth(place).ok_or(EngineError::NoHosts)?;
         let name = format!("veil-{run}-{part}");
         let is_elsewhere = self.resources.is_remote();
-        let fetch_to = is_elsewhere.then(|| out.to_owned());
+        let fetch_to = (is_elsewhere || is_relocated()).then(|| out.to_owned());
         // Registered before it is created, because an interrupted creation may still complete.
         generators.lock().insert(name.clone(), Generator { engine: engine.clone(), fetch_to });
         create_container(engine, &name, self.container(part, out).await?).await?;
@@ -106,12 +107,16 @@ impl Inside {
             });
         };
         let readable = self.folders.iter().map(|folder| bind(folder, folder, Access::Read));
-        let mounts = readable.chain([bind(out, RECORDS, Access::Write)]).collect::<Result<_, _>>()?;
+        let is_mounted = !is_relocated();
+        let records = is_mounted.then(|| bind(out, RECORDS, Access::Write));
+        let mounts = readable.chain(records).collect::<Result<_, _>>()?;
         // The recordings should belong to the user who started the run.
         let (user, group) = (rustix::process::getuid(), rustix::process::getgid());
         Ok(ContainerCreateBody {
-            cmd: Some(["generate", "--out", RECORDS].map(str::to_owned).to_vec()),
-            user: Some(format!("{}:{}", user.as_raw(), group.as_raw())),
+            cmd: Some(
+                ["generate", "--out", if is_mounted { RECORDS } else { DATA }].map(str::to_owned).to_vec(),
+            ),
+            user: is_mounted.then(|| format!("{}:{}", user.as_raw(), group.as_raw())),
             networking_config: Some(at(&network, subnet.generator(part.index()))),
             host_config: Some(HostConfig {
                 mounts: Some(mounts),

@@ -10,7 +10,10 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::docker::{engine::Engine, owner::RUN};
+use crate::docker::{
+    engine::Engine,
+    owner::{self, OWNER, RUN},
+};
 
 /// A line on standard input dismisses it. The engine completes the requests of a Compose that has ended, so containers
 /// can still appear for a moment.
@@ -37,12 +40,21 @@ pub(crate) struct Guard {
 
 impl Guard {
     pub(crate) fn start(engine: &Engine, run: &str) -> io::Result<Self> {
+        Self::of_label(engine, &format!("label={RUN}={run}"))
+    }
+
+    /// Guards all that this process owns.
+    pub(crate) fn of_process(engine: &Engine) -> io::Result<Self> {
+        Self::of_label(engine, &format!("label={OWNER}={}", owner::this()))
+    }
+
+    fn of_label(engine: &Engine, filter: &str) -> io::Result<Self> {
         let scratch = tempfile::Builder::new()
             .prefix("veil-compose-")
             .permissions(Permissions::from_mode(0o700))
             .tempdir()?;
         let process = Command::new("/bin/sh")
-            .args(["-c", SCRIPT, "veil-compose-guard", &format!("label={RUN}={run}")])
+            .args(["-c", SCRIPT, "veil-compose-guard", filter])
             .arg(scratch.path())
             .envs(engine.endpoint.variables())
             .stdin(Stdio::piped())

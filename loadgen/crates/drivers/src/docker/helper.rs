@@ -35,7 +35,7 @@ pub(crate) struct Helper {
     pub(crate) output: Pin<Box<dyn AsyncRead + Send>>,
 }
 
-fn arguments(role: &str) -> Vec<String> {
+pub(crate) fn arguments(role: &str) -> Vec<String> {
     vec!["server".to_owned(), "--config".to_owned(), format!("@{role}")]
 }
 
@@ -50,9 +50,13 @@ impl Helper {
         let mut command = Command::new(program);
         // After a Ctrl-C at the terminal, the run still needs it.
         command.args(arguments(role)).stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        let mut child = command.spawn().map_err(at_path(program))?;
+        Ok(Self::of(&mut command.spawn().map_err(at_path(program))?))
+    }
+
+    /// Takes the piped streams of a process.
+    pub(crate) fn of(child: &mut tokio::process::Child) -> Self {
         let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
-        Ok(Self { input: Box::pin(input), output: Box::pin(output) })
+        Self { input: Box::pin(input), output: Box::pin(output) }
     }
 
     /// Starts the helper as root in a container of this name, since other users do not get its capabilities.

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use bollard::models::{Mount, MountType};
-use loadgen_cluster::DriverError;
+use loadgen_cluster::{DriverError, relocation::at_engine};
 
 use crate::docker::error::EngineError;
 
@@ -19,7 +19,7 @@ pub(crate) fn bind(path: &Path, at: impl AsRef<Path>, access: Access) -> Result<
     };
     Ok(Mount {
         target: text(at.as_ref())?,
-        source: text(path)?,
+        source: text(&at_engine(path))?,
         typ: Some(MountType::BIND),
         read_only: Some(access == Access::Read),
         ..Mount::default()

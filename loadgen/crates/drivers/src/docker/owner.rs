@@ -22,17 +22,31 @@ use crate::docker::{
 /// The label of everything that a run creates. Its value is the name of the run.
 pub(crate) const RUN: &str = "veil.run";
 /// The label that identifies the process that created it: host, boot, process id, and start time of the process.
-const OWNER: &str = "veil.owner";
+pub(crate) const OWNER: &str = "veil.owner";
 /// The label of a run's watchdog on another host.
 pub(crate) const WATCHDOG: &str = "veil.watchdog";
+/// The variable with the owner of all that a relocated command creates: the process on the user's machine.
+pub(crate) const INHERITED: &str = "VEIL_OWNER";
+/// The variable with the container of a relocated command, and the label with the same on all that the command creates.
+pub(crate) const CONTAINER: &str = "VEIL_CONTAINER";
+const COMMAND: &str = "veil.command";
 /// How long a run waits for the removal of an earlier run's container. The engine goes on with it afterwards.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The labels of everything that this process creates for a run.
 pub(crate) fn labels(run: &str) -> HashMap<String, String> {
-    let mut labels = HashMap::from([(RUN.to_owned(), run.to_owned())]);
-    labels.extend(Owner::this().map(|owner| (OWNER.to_owned(), owner.to_string())));
-    labels
+    let command = std::env::var(CONTAINER).ok().map(|name| (COMMAND, name));
+    [(RUN, run.to_owned()), (OWNER, this())]
+        .into_iter()
+        .chain(command)
+        .map(|(label, value)| (label.to_owned(), value))
+        .collect()
+}
+
+/// The value of the label [`OWNER`] for this process.
+pub(crate) fn this() -> String {
+    let own = || Owner::this().map_or_else(|| std::process::id().to_string(), |owner| owner.to_string());
+    std::env::var(INHERITED).unwrap_or_else(|_| own())
 }
 
 /// A process. Its start time distinguishes it from later ones with the same id.
@@ -96,11 +110,17 @@ fn began(pid: u32) -> Option<u64> {
 /// Removes the containers, volumes and networks of runs whose process is gone. Returns their number. Failures are
 /// logged.
 pub(crate) async fn sweep(engine: &Engine) -> Result<usize, DriverError> {
-    let watched = watched(engine).await?;
+    // It cannot tell which processes the user's machine has.
+    if loadgen_cluster::relocation::is_relocated() {
+        return Ok(0);
+    }
+    let (watched, ended) = tokio::try_join!(watched(engine), ended_commands(engine))?;
     let is_left = |labels: &HashMap<String, String>| {
         let owner = labels.get(OWNER).and_then(|text| Owner::parse(text));
         let is_watched = labels.get(RUN).is_some_and(|run| watched.contains(run));
+        // The owner of a relocated command may have been in a container, whose processes nobody else sees.
         owner.is_some_and(|owner| owner.is_gone(is_watched))
+            || labels.get(COMMAND).is_some_and(|name| ended.contains(name))
     };
     remove(engine, &engine.with_idle_timeout(SWEEP_TIMEOUT)?, is_left).await
 }
@@ -111,6 +131,21 @@ pub(crate) async fn remove_run(engine: &Engine, run: &str) -> Result<usize, Driv
         labels.get(RUN).is_some_and(|name| name == run) && !labels.contains_key(WATCHDOG)
     };
     remove(engine, engine, is_left).await
+}
+
+/// Removes everything that this process owns.
+pub(crate) async fn remove_own(engine: &Engine) -> Result<usize, DriverError> {
+    let this = this();
+    remove(engine, engine, |labels| labels.get(OWNER) == Some(&this)).await
+}
+
+/// The containers of relocated commands that have exited. Each is a run of its own name.
+async fn ended_commands(engine: &Engine) -> Result<HashSet<String>, DriverError> {
+    let filters =
+        HashMap::from([("label", vec![RUN]), ("status", vec!["exited"]), ("name", vec!["veil-command-"])]);
+    let ended = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
+    let containers = engine.docker.list_containers(Some(ended)).await.map_err(failed("list containers"))?;
+    Ok(containers.into_iter().filter_map(|container| container.labels?.remove(RUN)).collect())
 }
 
 /// The runs that have a watchdog on this engine.

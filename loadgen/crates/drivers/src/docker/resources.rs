@@ -12,7 +12,7 @@ use std::{
 
 use crate::disks::Disks;
 use futures_util::future::{join_all, try_join_all};
-use loadgen_cluster::{Crash, DriverError, error::at_path, spec::DriverOptions};
+use loadgen_cluster::{Crash, DriverError, error::at_path, relocation::is_relocated, spec::DriverOptions};
 use parking_lot::Mutex;
 use veil_types::NodeId;
 
@@ -73,17 +73,19 @@ impl Resources {
         let mut engines = try_join_all(options.hosts.iter().map(Engine::at)).await?;
         if engines.is_empty() {
             let engine = Engine::connect().await?;
-            engine.ensure_reachable().await?;
+            if !is_relocated() {
+                engine.ensure_reachable().await?;
+            }
             engines.push(engine);
         }
         if let Some(root) = &options.assertions
             && !(options.hosts.is_empty()
                 && root.to_str().is_some()
-                && crate::docker::sdk::shares_files(&engines[0]).await)
+                && crate::docker::sdk::can_mount(&engines[0], root).await)
         {
             return Err(DriverError::new(
                 "assertions in containers cannot be collected, because the Docker engine does not share this machine's \
-                 files; if your programs make none, set workload.assertions = false",
+                 files; with a snap, keep TMPDIR and --output in your home folder. If your programs make none, set workload.assertions = false",
             ));
         }
         let swept: usize = try_join_all(engines.iter().map(owner::sweep)).await?.into_iter().sum();

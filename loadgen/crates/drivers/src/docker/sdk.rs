@@ -9,15 +9,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_cluster::{DriverError, error::at_path};
+use loadgen_cluster::{DriverError, error::at_path, relocation::is_relocated};
 
 use crate::docker::engine::Engine;
 
-/// Whether the engine has this machine's files. It does not if the run is itself in one of its containers.
-pub(crate) async fn shares_files(engine: &Engine) -> bool {
-    let root = engine.docker.info().await.ok().and_then(|info| info.docker_root_dir);
+async fn engine_folder(engine: &Engine) -> Option<PathBuf> {
+    engine.docker.info().await.ok()?.docker_root_dir.map(PathBuf::from)
+}
+
+/// Whether this process has the engine's files. It has not if it is in one of the engine's containers, or on another machine.
+pub(crate) async fn sees_engine_files(engine: &Engine) -> bool {
+    engine_folder(engine).await.is_some_and(|folder| folder.try_exists().unwrap_or(true))
+}
+
+/// Whether the engine has this folder of a run.
+pub(crate) async fn can_mount(engine: &Engine, folder: &Path) -> bool {
     // A snap has a private /tmp.
-    root.is_some_and(|root| !root.starts_with("/var/snap/") && Path::new(&root).try_exists().unwrap_or(true))
+    let is_snap = engine_folder(engine).await.is_some_and(|own| own.starts_with("/var/snap"));
+    is_relocated() || (sees_engine_files(engine).await && !(is_snap && folder.starts_with("/tmp")))
 }
 
 /// Creates the folder of a container. Any user of the container can write to it, but no other user of this machine.

@@ -105,7 +105,8 @@ impl Stalls {
         let usual: Distribution = of(MachineMetric::SyncMedianMs).map(|sample| sample.value).collect();
         let slow_ms = MIN_STALL_MS.max(TIMES_USUAL * usual.quantile(0.25).unwrap_or(0.0));
         // The disk of this machine says nothing about nodes that may be elsewhere.
-        let is_remote = [Driver::Hosts.name(), Manifest::EXISTING].contains(&manifest.driver.as_str());
+        let is_remote = [Driver::Hosts.name(), Driver::Kubernetes.name(), Manifest::EXISTING]
+            .contains(&manifest.driver.as_str());
         let slow_ms = if is_remote { f64::INFINITY } else { slow_ms };
         let busy = Spans::of(own_load(machine, nodes, manifest));
         let flushing = Spans::of(write_bursts(machine));

@@ -106,6 +106,9 @@ async fn read_back(
     let step = Step::begin("reading the final state of every node");
     let state = ended.trials.last().map_or(State::Steady, |last| last.state);
     supervisor.settle(stop.clone()).await;
+    if let Some(cluster) = &system.nodes().cluster {
+        cluster.catch_up().await;
+    }
     let ids = system.ids().await;
     let (readback, stages) = match state {
         State::NotReady | State::Failing | State::Unanswered => {

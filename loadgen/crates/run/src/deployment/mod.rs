@@ -13,7 +13,7 @@ use loadgen_cluster::{
     Cluster,
     pool::{Launcher, Part},
 };
-use loadgen_scenario::{Images, Inventory, Origin};
+use loadgen_scenario::{Driver, Images, Inventory, Origin};
 use loadgen_workload::{
     Names,
     generator::{InProcess, Processes, Task},
@@ -129,11 +129,12 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
         users => format!("registering {users} users"),
     });
     let loaded = if options.has_trials() { trials::open_ended(scenario.clone()) } else { scenario.clone() };
+    let routes_inside = cluster.as_ref().and_then(|cluster| cluster.routes_inside());
     let task = |part| Task {
         part,
         scenario: system.for_generators(loaded.clone()).to_toml(),
         nodes: addresses.clone(),
-        routes: access.routes.clone().into_iter().collect(),
+        routes: routes_inside.as_ref().unwrap_or(&access.routes).clone().into_iter().collect(),
         security: access.security.clone(),
         names,
         registrar: access.registrar.clone(),
@@ -177,7 +178,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
 /// How the generators are started; `None` if there is only one, which runs in this process.
 fn launcher(options: &RunOptions, system: &dyn SystemUnderTest) -> Option<Box<dyn Launcher>> {
     let load = &options.scenario.load;
-    match load.from {
+    match if options.scenario.cluster.driver == Driver::Kubernetes { Origin::Inside } else { load.from } {
         // The scenario was checked: its driver supports this.
         Origin::Inside => {
             let folders = match &load.images {

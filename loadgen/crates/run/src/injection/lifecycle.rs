@@ -3,7 +3,11 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use loadgen_cluster::{Cluster, evidence::Observation, link::DirectedLink};
+use loadgen_cluster::{
+    Cluster,
+    evidence::{Observation, finding},
+    link::DirectedLink,
+};
 use loadgen_record::{Event, EventKind, evidence::COMMAND_MS, interruption::Cause};
 use loadgen_scenario::{
     Target,
@@ -239,6 +243,11 @@ impl Injection<'_> {
             supervisor.after_fault(self.number, claim.node, is_healed).await;
         }
         self.set_counting(claim.node - self.choice.offset, true).await;
+        if self.kind.capability() == Capability::Rollout && *self.injector.load.borrow() != Progress::Running
+        {
+            let why = "the load ended before the update did, so not all lost requests are counted; raise --duration";
+            meter.note(Some(Observation::text(finding::UNVERIFIED, why)));
+        }
         meter.finish(effect.take_observations()).await;
         if is_healed {
             claim.healed();

@@ -64,7 +64,7 @@ impl Veil {
         } else {
             let LogDatabase { address: store, servers: database } = start_database(options, folder).await?;
             let placing = driver_options(options, folder);
-            let options = StartOptions {
+            let starting = StartOptions {
                 nodes: wanted.size(),
                 founders: wanted.nodes,
                 folder: folder.join("nodes"),
@@ -85,7 +85,7 @@ impl Veil {
                 store,
                 keep_data: retention.keeps(),
             };
-            let cluster = start_nodes(wanted.driver, placing, options, veil.programs.clone()).await?;
+            let cluster = start_nodes(options, placing, starting, veil.programs.clone()).await?;
             Nodes { database, ..Nodes::of(cluster) }
         };
         let network = nodes.access.over(nodes.transport.clone())?;

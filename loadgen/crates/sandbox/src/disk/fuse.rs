@@ -53,6 +53,7 @@ macro_rules! answer {
         }
     };
 }
+pub(crate) use answer;
 
 pub(super) struct Adapter(pub(super) Arc<Mutex<Device>>);
 
@@ -136,7 +137,7 @@ fn attributes(device: &Device, inode: Inode) -> io::Result<FileAttr> {
     Ok(FileAttr { ino: INodeNo(inode), nlink, ..found })
 }
 
-fn timespec(time: Option<TimeOrNow>) -> Timespec {
+pub(crate) fn timespec(time: Option<TimeOrNow>) -> Timespec {
     match time {
         None => Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
         Some(TimeOrNow::Now) => Timespec { tv_sec: 0, tv_nsec: UTIME_NOW },

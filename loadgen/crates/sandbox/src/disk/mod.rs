@@ -16,8 +16,10 @@ mod tree;
 mod volume;
 mod xattr;
 
+pub(crate) use fuse::{answer, timespec};
 pub use handle::Disk;
 pub use mount::check;
 pub use protocol::{Counters, Damage, Entry, Error, Fault, Loss, Operation, Rot};
 pub use server::server_main;
+pub(crate) use volume::read as read_at;
 pub(crate) use xattr::write_out;

@@ -225,7 +225,7 @@ pub(super) fn size(mut file: &File) -> io::Result<u64> {
 }
 
 /// Returns less only at the end of the file.
-pub(super) fn read(file: &File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+pub(crate) fn read(file: &File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
     let mut data = vec![0; length];
     let mut filled = 0;
     while filled < data.len() {

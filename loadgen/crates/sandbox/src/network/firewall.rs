@@ -34,7 +34,7 @@ fn serve() -> io::Result<()> {
     let _rules = rules?;
     lines.next();
     let ended = Instant::now();
-    while bridges.iter().any(|bridge| exists(bridge)) && ended.elapsed() < GRACE_PERIOD {
+    while bridges.iter().any(|bridge| has_device(bridge)) && ended.elapsed() < GRACE_PERIOD {
         thread::sleep(POLL_INTERVAL);
     }
     Ok(())
@@ -42,7 +42,7 @@ fn serve() -> io::Result<()> {
 
 fn close(bridges: &[String]) -> io::Result<Vec<Rules>> {
     // Rules for a bridge in another network namespace would protect nothing.
-    if let Some(bridge) = bridges.iter().find(|bridge| !exists(bridge)) {
+    if let Some(bridge) = bridges.iter().find(|bridge| !has_device(bridge)) {
         return Err(io::Error::other(format!("there is no bridge {bridge}")));
     }
     let has_ipv6 = Path::new("/proc/net/if_inet6").exists();
@@ -53,6 +53,7 @@ fn close(bridges: &[String]) -> io::Result<Vec<Rules>> {
         .collect()
 }
 
-fn exists(device: &str) -> bool {
+/// Whether this network namespace has a device of this name.
+pub fn has_device(device: &str) -> bool {
     socket(AddressFamily::UNIX, SocketType::DGRAM, None).and_then(|any| name_to_index(any, device)).is_ok()
 }

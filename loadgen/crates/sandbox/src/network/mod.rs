@@ -21,6 +21,7 @@ mod stream;
 mod tap;
 mod topology;
 
+pub use firewall::has_device;
 pub use handle::{Network, NetworkError};
 pub use keeper::keeper_main;
 pub use link::{Conditions, Counters, Cut, Host, Link};

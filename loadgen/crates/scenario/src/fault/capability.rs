@@ -1,12 +1,12 @@
 //! What faults need of a cluster, and which clusters offer it.
 
 use loadgen_cluster::{
-    Driver::{self, Docker, Hosts, Process, Simulated},
+    Driver::{self, Docker, Hosts, Kubernetes, Process, Simulated},
     NodeLimits,
     compose::Part,
 };
 
-use self::NodeKind::{BuiltIn, Commands, Compose, Image, Running, Veil};
+use self::NodeKind::{BuiltIn, Commands, Compose, Image, Manifests, Running, Veil};
 use crate::Cluster;
 
 /// What a fault needs to control.
@@ -36,6 +36,8 @@ pub enum Capability {
     Calls,
     /// The HTTP requests of the load.
     Requests,
+    /// The controller that replaces the nodes.
+    Rollout,
 }
 
 /// What a scenario needs for [`Capability::Requests`].
@@ -52,6 +54,7 @@ pub(crate) enum NodeKind {
     Commands,
     Image,
     Compose,
+    Manifests,
     /// Nodes that the run has not started.
     Running,
 }
@@ -66,7 +69,7 @@ struct Gap {
 }
 
 /// The nodes that a run can start.
-const ANY_NODES: &[NodeKind] = &[Veil, BuiltIn, Commands, Image, Compose];
+const ANY_NODES: &[NodeKind] = &[Veil, BuiltIn, Commands, Image, Compose, Manifests];
 
 /// A cluster offers every capability that is not listed for it.
 const GAPS: &[Gap] = &[
@@ -83,6 +86,7 @@ const GAPS: &[Gap] = &[
             Capability::Programs,
             Capability::Calls,
             Capability::Requests,
+            Capability::Rollout,
         ],
         drivers: &Driver::ALL,
         nodes: &[Running],
@@ -93,6 +97,27 @@ const GAPS: &[Gap] = &[
         drivers: &[Hosts],
         nodes: ANY_NODES,
         reason: "it needs nodes on this machine; use --driver docker",
+    },
+    Gap {
+        capabilities: &[
+            Capability::Cpu,
+            Capability::DiskSpace,
+            Capability::Disk,
+            Capability::Power,
+            Capability::Clock,
+            Capability::Membership,
+            Capability::Programs,
+            Capability::Calls,
+        ],
+        drivers: &[Kubernetes],
+        nodes: ANY_NODES,
+        reason: "pods can only be killed, stopped, paused, cut off, delayed and updated",
+    },
+    Gap {
+        capabilities: &[Capability::Rollout],
+        drivers: &[Process, Docker, Hosts, Simulated],
+        nodes: ANY_NODES,
+        reason: "it needs pods; use --driver kubernetes",
     },
     Gap {
         capabilities: &[Capability::Programs],

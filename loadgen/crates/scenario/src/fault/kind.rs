@@ -179,8 +179,10 @@ impl FaultKind {
 
     /// Whether it can be injected into a Compose service that is not a node.
     pub(crate) fn suits_services(&self) -> bool {
-        !matches!(self.capability(), Capability::Programs | Capability::Command | Capability::Requests)
-            && !self.properties().has_one_target
+        !matches!(
+            self.capability(),
+            Capability::Programs | Capability::Command | Capability::Requests | Capability::Rollout
+        ) && !self.properties().has_one_target
     }
 
     /// Whether it only acts on links between members.
@@ -225,7 +227,13 @@ impl FaultKind {
         if self.2.before.is_some() && cluster.driver == Driver::Simulated {
             return Some("the key before needs real nodes");
         }
-        if self.capability().missing_limit(&cluster.limits).is_some() && !capability.needs_mount(cluster) {
+        if cluster.driver == Driver::Kubernetes && self.downcast::<super::DropConnections>().is_some() {
+            return Capability::Cpu.missing_with(cluster.driver, cluster.node_kind());
+        }
+        if cluster.driver != Driver::Kubernetes
+            && self.capability().missing_limit(&cluster.limits).is_some()
+            && !capability.needs_mount(cluster)
+        {
             return Some(
                 "it fills a disk of limited size; set disk = \"64MiB\" or another size in [cluster]",
             );

@@ -82,5 +82,6 @@ faults! {
         machines::slow_sync::SlowSync,
         links::drop_connections::DropConnections,
         links::duplicate::Duplicate,
+        nodes::rolling_update::RollingUpdate,
     ]
 }

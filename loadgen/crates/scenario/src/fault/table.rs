@@ -33,7 +33,7 @@ impl Row {
         let columns: [(_, &[Driver]); 4] = [
             (NodeKind::Veil, &Driver::ALL),
             (NodeKind::Commands, &[Driver::Process]),
-            (NodeKind::Image, &[Driver::Docker, Driver::Hosts]),
+            (NodeKind::Image, &[Driver::Docker, Driver::Hosts, Driver::Kubernetes]),
             (NodeKind::Compose, &[Driver::Docker]),
         ];
         let kind = FaultKind::named(self.name);
@@ -132,8 +132,8 @@ mod tests {
             "{text}"
         );
         assert!(
-            text.lines()
-                .any(|line| line.starts_with("kill ") && line.ends_with(" process, docker, hosts, simulated")),
+            text.lines().any(|line| line.starts_with("kill ")
+                && line.ends_with(" process, docker, hosts, kubernetes, simulated")),
             "{text}"
         );
     }

@@ -1,4 +1,4 @@
-//! `[node]`: commands, an image, or the services of a Compose file.
+//! `[node]`: commands, an image, the services of a Compose file, or Kubernetes manifests.
 
 pub(crate) mod actions;
 pub(crate) mod running;
@@ -12,6 +12,7 @@ use std::{
 use loadgen_cluster::{
     Driver,
     compose::{ComposeOptions, Egress, External},
+    manifests::ManifestOptions,
     spec::NodeSpec,
 };
 use toml::Table;
@@ -51,13 +52,18 @@ table! {
         compose = either(text(), list(text()));
         /// its services that are nodes; a repeated name is the next replica
         services = list(text());
+        /// a file of [Kubernetes manifests](../testing/kubernetes.md#your-manifests), or several
+        manifests = either(text(), list(text()));
+        /// their Service that gets the load; the pods behind it are the nodes
+        service = text();
         /// the services that [a hunt and chaos hit](../testing/compose.md#faults-on-any-service); `["*"]` for all
         targets: Option<Vec<String>> = list(text()).read(targets).optional()
             .by_default("all for a hunt, the nodes for chaos").only_for(Scope::Compose);
         /// what the run gets for Compose's [writable bind mounts and external resources](../testing/compose.md#bind-mounts-and-external-resources)
         external: External = named(EXTERNAL).or("copy").only_for(Scope::Compose);
-        /// whether Compose's services can [reach other hosts and this machine](../testing/compose.md#outbound-traffic)
-        egress: bool = flag().or(false).only_for(Scope::Compose);
+        /// whether Compose's services can [reach other hosts and this machine](../testing/compose.md#outbound-traffic), or pods
+        /// [anything outside their namespace](../testing/kubernetes.md#on-a-shared-cluster)
+        egress: bool = flag().or(false);
         /// the services that may [open the copy](../testing/compose.md#services-that-open-the-copy), for example with Docker's socket
         unconfined: Option<Vec<String>> = list(text()).read(|list: &Item| strings(list, "services such as [\"proxy\"]")).optional()
             .by_default("none").only_for(Scope::Compose);
@@ -157,6 +163,8 @@ pub struct Node {
     pub user: Option<String>,
     is_isolated: bool,
     pub(crate) observes_calls: bool,
+    /// Whether its pods may reach addresses outside their namespace.
+    pub has_egress: bool,
     /// Where they are, if they are already running.
     pub(crate) addresses: Vec<Template>,
     /// The services at which faults are drawn.
@@ -185,6 +193,8 @@ pub enum Source {
     Image(String),
     /// A Compose project, as the scenario has it. [`UserSystem::compose`](crate::UserSystem::compose) completes it.
     Compose(Box<ComposeOptions>),
+    /// Kubernetes manifests, whose paths are relative to the scenario.
+    Manifests(ManifestOptions),
 }
 
 impl Source {
@@ -202,7 +212,8 @@ impl Source {
     pub(crate) fn drivers(&self) -> &'static [Driver] {
         match self {
             Self::Commands => &[Driver::Process],
-            Self::Image(_) => &[Driver::Docker, Driver::Hosts],
+            Self::Image(_) => &[Driver::Docker, Driver::Hosts, Driver::Kubernetes],
+            Self::Manifests(_) => &[Driver::Kubernetes],
             Self::Compose(_) => &[Driver::Docker],
         }
     }
@@ -212,6 +223,7 @@ impl Source {
             Self::Commands => "command",
             Self::Image(_) => "image",
             Self::Compose(_) => "compose",
+            Self::Manifests(_) => "manifests",
         }
     }
 
@@ -221,6 +233,12 @@ impl Source {
                 return Err(image.invalid("cannot be combined with node.compose", "no such key"));
             }
             return Ok(Self::Compose(Box::new(project.clone())));
+        }
+        if let Some(item) = section.get("manifests") {
+            const SERVICE: &str = "the name of the Service that gets the load";
+            let service = section.need("service", SERVICE)?.string(SERVICE)?.to_owned();
+            let files = paths(&item, "the path of a file of manifests, or a list of them")?;
+            return Ok(Self::Manifests(ManifestOptions { files, service }));
         }
         match section.get("image") {
             Some(image) => Ok(Self::Image(image.string("the name of an image")?.to_owned())),
@@ -233,9 +251,16 @@ impl Source {
     /// Refuses the keys that it has no use for.
     fn check(&self, section: &Section) -> Result<(), Invalid> {
         let unused: &[&str] = match self {
-            Self::Commands => &["image", "services"],
-            Self::Image(_) => &["services", "init", "user"],
-            Self::Compose(_) => &[&["command", "init", "files", "user"][..], &NAMES].concat(),
+            Self::Commands => &["image", "services", "service", "egress"],
+            Self::Image(_) => &["services", "service", "init", "user"],
+            Self::Compose(_) => {
+                &[&["command", "init", "files", "user", "manifests", "service"][..], &NAMES].concat()
+            }
+            Self::Manifests(_) => &[
+                &["command", "init", "files", "user", "env", "image", "services", "upgrade", "replace"][..],
+                &NAMES,
+            ]
+            .concat(),
         };
         match unused.iter().find_map(|key| section.get(key)) {
             Some(item) => {
@@ -344,6 +369,7 @@ impl Node {
             user: section.user()?,
             is_isolated: is_isolated && !is_running,
             observes_calls: section.observe_calls()?,
+            has_egress: section.egress()?,
             prepare: section.prepare()?,
             all,
             single,
@@ -421,12 +447,12 @@ fn ports(
     const NAMED: &str = "names such as [\"client\", \"peer\"], for which the run chooses numbers; \
                          your own numbers need node.network = \"isolated\", or containers";
     const NUMBERED: &str = "the ports at which each node listens, such as { client = 2379 }";
-    let is_compose = matches!(source, Source::Compose(_));
+    let has_own_ports = matches!(source, Source::Compose(_) | Source::Manifests(_));
     let (item, expected) = match section.get("ports") {
-        None if is_compose => return Err(section.invalid("ports", "missing", NUMBERED)),
+        None if has_own_ports => return Err(section.invalid("ports", "missing", NUMBERED)),
         None => return Ok(vec![("client".to_owned(), None)]),
         Some(item) if *source == Source::Commands && !may_be_numbered => (item, NAMED),
-        Some(item) if item.is_array() && !is_compose => (item, NAMED),
+        Some(item) if item.is_array() && !has_own_ports => (item, NAMED),
         Some(item) => (item, NUMBERED),
     };
     let mut ports = Vec::new();
@@ -462,17 +488,14 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
             None => Ok(None),
         };
     };
-    let files = if item.is_array() { strings(&item, FILES)? } else { vec![item.string(FILES)?.to_owned()] };
-    if files.is_empty() {
-        return Err(item.invalid("is empty", FILES));
-    }
+    let files = paths(&item, FILES)?;
     let list = keys.need("services", SERVICES)?;
     let services = strings(&list, SERVICES)?;
     if !(1..=9).contains(&services.len()) {
         return Err(list.invalid("is empty or too long", SERVICES));
     }
     Ok(Some(ComposeOptions {
-        files: files.into_iter().map(PathBuf::from).collect(),
+        files,
         is_exact: item.is_array(),
         services,
         env: BTreeMap::new(),
@@ -483,6 +506,16 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
         egress: if keys.egress()? { Egress::Allowed } else { Egress::Denied },
         unconfined: keys.unconfined()?.unwrap_or_default(),
     }))
+}
+
+/// One path, or a list of them.
+fn paths(item: &Item, expected: &str) -> Result<Vec<PathBuf>, Invalid> {
+    let all =
+        if item.is_array() { strings(item, expected)? } else { vec![item.string(expected)?.to_owned()] };
+    if all.is_empty() {
+        return Err(item.invalid("is empty", expected));
+    }
+    Ok(all.into_iter().map(PathBuf::from).collect())
 }
 
 fn targets(list: &Item) -> Result<Vec<String>, Invalid> {

@@ -173,6 +173,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
             nodes,
             driver: Driver::Process,
             hosts: if tls { hosts() } else { Vec::new() },
+            image: None,
             limits: NodeLimits { cpus, memory_bytes, disk_bytes },
             distance: Default::default(),
         },

@@ -1,6 +1,7 @@
 //! A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
 
 mod compose;
+mod inputs;
 mod redaction;
 mod render;
 #[cfg(test)]
@@ -267,7 +268,20 @@ pub(crate) fn check(root: &Section, cluster: &Cluster, load: &Load) -> Result<()
     {
         return Err(root.invalid("node", format!("there is no n{id}"), format!("n1 to n{}", cluster.nodes)));
     }
-    if load.from == Origin::Inside || load.images != Images::Photos {
+    let egress = system.verbatim.get("node").and_then(|node| node.get("egress")?.as_bool());
+    if egress == Some(false)
+        && matches!(system.node.source, Source::Image(_))
+        && cluster.driver != crate::Driver::Kubernetes
+    {
+        return Err(root.invalid(
+            "node",
+            "egress = false cannot close the network of node.image",
+            "node.compose, or the kubernetes driver",
+        ));
+    }
+    if (load.from == Origin::Inside && cluster.driver != crate::Driver::Kubernetes)
+        || load.images != Images::Photos
+    {
         return Err(root.invalid("load", "from and images cannot be combined with [node]", "no such key"));
     }
     let (Driving::Http(requests), None) = (&system.client.driving, &system.client.named) else {

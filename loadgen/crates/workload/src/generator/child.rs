@@ -32,8 +32,11 @@ pub fn main(args: &GenerateArgs) -> ExitCode {
 
 fn generate(args: &GenerateArgs) -> anyhow::Result<Result<Counted, GenerateError>> {
     // The process ends when its standard input closes. On Linux, the kernel also ends it together with its parent.
+    // In a container, that is the runtime, which ends at once.
     #[cfg(target_os = "linux")]
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    if rustix::process::getppid().is_some() {
+        rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    }
     let runtime = runtime()?;
     let (transport, out) = (Arc::new(Tcp::default()), args.out.clone());
     let served = runtime.block_on(serve(transport, out, tokio::io::stdin(), tokio::io::stdout()));

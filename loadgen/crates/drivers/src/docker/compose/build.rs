@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::{
     cli::Cli,
-    config::{entries, take, text},
     plan::{Plan, canonical_image},
 };
+use crate::json::{entries, take, text};
 
 struct Build {
     service: String,

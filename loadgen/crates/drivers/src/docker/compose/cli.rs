@@ -84,22 +84,32 @@ impl<'a> Cli<'a> {
     pub(super) async fn resolve(&self) -> Result<(Value, Vec<String>), DriverError> {
         let mut flags = vec![format!("--project-name={}", self.project)];
         flags.extend(self.named_files().iter().map(|file| format!("--file={}", file.display())));
-        let mut config = self.config(&flags).await?;
+        let mut config = self.config(&flags, &[]).await?;
         // Compose 1 prints the services of all profiles, later versions only those that are active.
         if !self.is_legacy {
             if self.options.services.iter().all(|node| config["services"].get(node).is_some()) {
                 return Ok((config, vec!["*".to_owned()]));
             }
-            flags.push("--profile=*".to_owned());
-            config = self.config(&flags).await?;
+            // Naming a service activates it. Those of other profiles may lack their files.
+            let everything = [&flags[..], &["--profile=*".to_owned()]].concat();
+            let all = self.output(&everything, &["config", "--services"]).await?;
+            let is_wanted = |name: &&str| {
+                config["services"].get(name).is_some()
+                    || self.options.services.iter().any(|node| node == name)
+            };
+            config = self.config(&flags, &Vec::from_iter(all.lines().filter(is_wanted))).await?;
         }
         let profiles = self.variable("COMPOSE_PROFILES").unwrap_or_default();
         Ok((config, profiles.split(',').map(|profile| profile.trim().to_owned()).collect()))
     }
 
-    async fn config(&self, flags: &[String]) -> Result<Value, DriverError> {
-        config::parse(&self.output(flags, &["config"]).await?)
-            .map_err(|error| DriverError::new(format!("the output of `compose config` is not YAML: {error}")))
+    async fn config(&self, flags: &[String], services: &[&str]) -> Result<Value, DriverError> {
+        let mut config = config::parse(&self.output(flags, &[&["config"], services].concat()).await?)
+            .map_err(|error| {
+                DriverError::new(format!("the output of `compose config` is not YAML: {error}"))
+            })?;
+        config::restore_ssh_keys(&mut config);
+        Ok(config)
     }
 
     /// The arguments of `--file`. Without any, Compose looks for the files as it does when the user runs it.
@@ -164,19 +174,26 @@ impl<'a> Cli<'a> {
         let flags = [
             format!("--project-name={}", self.project),
             format!("--project-directory={}", self.folder.display()),
-            format!("--file={}", file.display()),
+            // The Compose of a snap has a /tmp of its own.
+            "--file=-".to_owned(),
         ];
-        self.run(&flags, command, None).await
+        self.run(&flags, command, File::open(&file).map_err(at_path(&file))?.into(), None).await
     }
 
     async fn output(&self, flags: &[String], command: &[&str]) -> Result<String, DriverError> {
         let file = self.scratch.join("output.txt");
-        self.run(flags, command, Some(File::create(&file).map_err(at_path(&file))?)).await?;
+        self.run(flags, command, Stdio::null(), Some(File::create(&file).map_err(at_path(&file))?)).await?;
         fs::read_to_string(&file).map_err(at_path(&file))
     }
 
     /// Without a file for it, standard output goes to the log too.
-    async fn run(&self, flags: &[String], command: &[&str], output: Option<File>) -> Result<(), DriverError> {
+    async fn run(
+        &self,
+        flags: &[String],
+        command: &[&str],
+        input: Stdio,
+        output: Option<File>,
+    ) -> Result<(), DriverError> {
         let words = self
             .program
             .iter()
@@ -192,7 +209,7 @@ impl<'a> Cli<'a> {
         let earlier = fs::read(&self.log).map_or(0, |log| log.len());
         let log = Log::open(&self.log, Mask::of(&self.log)).map_err(at_path(&self.log))?;
         let to_log = || log.stdio().map_err(at_path(&self.log));
-        let streams = [Stdio::null(), output.map_or_else(to_log, |file| Ok(file.into()))?, to_log()?];
+        let streams = [input, output.map_or_else(to_log, |file| Ok(file.into()))?, to_log()?];
         let mut running = launch.spawn(self.supervisor, streams).map_err(at_path(self.supervisor))?;
         let problem = match tokio::time::timeout(self.options.timeout, running.0.wait()).await {
             Ok(Ok(status)) if status.success() => return Ok(()),

@@ -5,6 +5,8 @@ use std::{collections::HashMap, str::Chars};
 use serde_json::{Map, Value};
 use yaml_rust2::{Event, ScanError, parser::Parser, scanner::TScalarStyle};
 
+use crate::json::map_strings;
+
 /// Parses a resolved configuration. It is YAML, because Compose 1 prints nothing else.
 pub(super) fn parse(text: &str) -> Result<Value, ScanError> {
     Ok(next(&mut Parser::new_from_str(text), &mut HashMap::new())?.unwrap_or_default())
@@ -41,48 +43,18 @@ fn scalar(text: &str, style: TScalarStyle) -> Value {
     typed.filter(|value| value.to_string().as_str() == text).unwrap_or_else(|| text.replace("$$", "$").into())
 }
 
+/// Compose prints the key `ID=PATH` of a build as `ID: PATH`, which it does not read.
+pub(super) fn restore_ssh_keys(config: &mut Value) {
+    let services = config.get_mut("services").and_then(Value::as_object_mut).into_iter().flatten();
+    for keys in services.filter_map(|(_, service)| service.pointer_mut("/build/ssh")) {
+        map_strings(keys, &|key| key.replacen(": ", "=", 1));
+    }
+}
+
 /// The text of a Compose file, in which nothing is interpolated again.
 pub(super) fn write(mut config: Value) -> String {
     map_strings(&mut config, &|text| text.replace('$', "$$"));
     format!("{config:#}")
-}
-
-/// Replaces every string that is not a key.
-pub(super) fn map_strings(value: &mut Value, map: &impl Fn(&str) -> String) {
-    match value {
-        Value::String(text) => *text = map(text),
-        Value::Array(all) => all.iter_mut().for_each(|value| map_strings(value, map)),
-        Value::Object(all) => all.values_mut().for_each(|value| map_strings(value, map)),
-        _ => {}
-    }
-}
-
-/// A string; empty if it is missing.
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// The items of a list that may be missing.
-pub(super) fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// The entries of a table that may be missing.
-pub(super) fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
-}
-
-/// The items of the list at `key`. Unlike indexing, this adds no key.
-pub(super) fn items_mut<'a>(
-    parent: &'a mut Value,
-    key: &str,
-) -> impl Iterator<Item = &'a mut Value> + use<'a> {
-    parent.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
-}
-
-/// Removes a key, and returns its value or null.
-pub(super) fn take(parent: &mut Value, key: &str) -> Value {
-    parent.as_object_mut().and_then(|table| table.remove(key)).unwrap_or_default()
 }
 
 #[cfg(test)]

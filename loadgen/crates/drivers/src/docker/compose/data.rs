@@ -15,7 +15,6 @@ use loadgen_cluster::{
 use veil_types::NodeId;
 
 use super::{
-    config::entries,
     plan::{Plan, external_name},
     store,
 };
@@ -23,6 +22,7 @@ use crate::docker::{
     engine::Engine,
     storage::{self, Folder, Storage},
 };
+use crate::json::entries;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Refusal {

@@ -18,7 +18,6 @@ use veil_types::NodeId;
 
 use super::{
     cli::Cli,
-    config::{entries, items, text},
     plan::{NAMESPACES, Plan},
 };
 use crate::docker::{
@@ -28,6 +27,7 @@ use crate::docker::{
     network::early::{EarlyAgents, Planned},
     order::Order,
 };
+use crate::json::{entries, items, text};
 
 /// Who runs the health checks for which `depends_on` waits.
 #[derive(Debug, Default)]

@@ -5,6 +5,7 @@ mod build;
 mod cli;
 mod config;
 mod data;
+mod inline;
 mod launch;
 mod measure;
 mod native;
@@ -25,6 +26,7 @@ use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError,
     compose::{ComposeOptions, ConfigListener, MissingPart},
+    relocation::at_engine,
     sdk,
     spec::DriverOptions,
 };
@@ -72,6 +74,8 @@ pub(crate) struct Project {
     pub(crate) missing_parts: Vec<MissingPart>,
     /// The configuration of the services.
     services: Value,
+    /// The [`inline`] files of each node.
+    inline: Vec<Option<Vec<u8>>>,
     _guard: Guard,
     _firewall: Option<Firewall>,
 }
@@ -157,6 +161,8 @@ impl Project {
             add_external_addresses(engine, container).await?;
         }
         let missing_parts = data::missing_parts(engine, &plan, &store, ids).await?;
+        let saving = plan.nodes.iter().map(|node| inline::save(engine, &plan.config, node));
+        let inline = futures_util::future::try_join_all(saving).await?;
         let services = plan.config["services"].take();
         let Plan { subnets, gateways, nodes, others, .. } = plan;
         let subnets = subnets.iter().map(IpNet::to_string).collect();
@@ -170,6 +176,7 @@ impl Project {
                 data,
                 missing_parts,
                 services,
+                inline,
                 _guard: guard,
                 _firewall,
             },
@@ -184,7 +191,9 @@ impl Project {
         node: &crate::docker::container::Container,
         image: Option<&str>,
     ) -> Result<(), DriverError> {
-        recreate::recreate(node, &self.services[&self.nodes[index].name], image).await
+        recreate::recreate(node, &self.services[&self.nodes[index].name], image).await?;
+        let Some(archive) = self.inline[index].clone() else { return Ok(()) };
+        crate::docker::files::upload(&node.engine, &node.name, "/", archive).await
     }
 
     /// A service that prevents this.
@@ -196,7 +205,7 @@ impl Project {
     pub(crate) fn looks_like_job(&self, index: usize) -> bool {
         let service = &self.services[self.service(index)];
         (service["restart"] == "no" || service["deploy"]["restart_policy"]["condition"] == "none")
-            && ["ports", "expose"].iter().all(|key| config::items(&service[key]).is_empty())
+            && ["ports", "expose"].iter().all(|key| crate::json::items(&service[key]).is_empty())
             && service["healthcheck"]["test"].is_null()
     }
 
@@ -216,9 +225,9 @@ pub(crate) fn label(service: &Container, nodes: &[NodeId]) -> String {
 fn collect_assertions(plan: &mut Plan, root: &Path, ids: &[NodeId]) -> Result<(), DriverError> {
     let nodes = ids.iter().map(|id| format!("n{id}")).zip(&plan.nodes);
     for (label, container) in nodes.chain(plan.others.iter().map(|other| (label(other, ids), other))) {
-        let mount = json!({ "type": "bind", "source": crate::docker::sdk::create(root, &label)?, "target": sdk::MOUNT });
+        let mount = json!({ "type": "bind", "source": at_engine(&crate::docker::sdk::create(root, &label)?), "target": sdk::MOUNT });
         let service = &mut plan.config["services"][&container.name];
-        service["volumes"] = config::items(&service["volumes"]).iter().cloned().chain([mount]).collect();
+        service["volumes"] = crate::json::items(&service["volumes"]).iter().cloned().chain([mount]).collect();
         for (name, value) in sdk::env(Path::new(sdk::MOUNT), sdk::LOCAL) {
             match &mut service["environment"] {
                 Value::Array(variables) => variables.push(format!("{name}={value}").into()),
@@ -266,8 +275,8 @@ async fn describe_external_networks(engine: &Engine, config: &mut Value) {
         let Ok(found) = engine.docker.inspect_network(&name, None).await else { continue };
         network["internal"] = json!(found.internal == Some(true));
         network["enable_ipv6"] = json!(found.enable_ipv6 == Some(true));
-        let mut settings =
-            config::entries(&services).flat_map(|(_, service)| config::entries(&service["networks"][key]));
+        let mut settings = crate::json::entries(&services)
+            .flat_map(|(_, service)| crate::json::entries(&service["networks"][key]));
         if settings.any(|(setting, _)| setting.starts_with("ipv")) {
             let pools = found.ipam.and_then(|ipam| ipam.config).into_iter().flatten();
             network["ipam"]["config"] = pools.map(|pool| json!({ "subnet": pool.subnet })).collect();

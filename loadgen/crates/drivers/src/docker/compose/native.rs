@@ -6,15 +6,12 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use loadgen_cluster::DriverError;
+use loadgen_cluster::{DriverError, relocation::at_engine};
 use serde_json::{Value, json};
 
-use super::{
-    cli::Cli,
-    config::{items, text},
-    plan::Plan,
-};
+use super::{cli::Cli, plan::Plan};
 use crate::docker::{engine::Engine, sdk::native};
+use crate::json::{items, text};
 
 /// Adds its mount to each service whose image has the library. The project's own images must have been built.
 pub(super) async fn replace(
@@ -46,7 +43,7 @@ pub(super) async fn replace(
         join_all(users.keys().map(|image| native::replacement(engine, image, labels, root))).await;
     for (library, names) in libraries.into_iter().zip(users.into_values()) {
         let Some(library) = library? else { continue };
-        let mount = json!({ "type": "bind", "source": library, "target": native::PATH, "read_only": true });
+        let mount = json!({ "type": "bind", "source": at_engine(&library), "target": native::PATH, "read_only": true });
         for name in names {
             let mounts = &mut plan.config["services"][name]["volumes"];
             *mounts = items(mounts).iter().chain([&mount]).cloned().collect();

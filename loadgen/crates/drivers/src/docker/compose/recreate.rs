@@ -8,8 +8,8 @@ use bollard::{
 use loadgen_cluster::DriverError;
 use serde_json::{Value, json};
 
-use super::config::{entries, items_mut, take, text};
 use crate::docker::{container::Container, definition::create_container, error::failed, mount::volume};
+use crate::json::{entries, items_mut, take, text};
 
 /// Recreates a container that is down, from this image or else from its first. `service` is its Compose configuration.
 pub(super) async fn recreate(

@@ -5,11 +5,9 @@ use std::{collections::BTreeMap, fs, path::Path};
 use loadgen_cluster::{DriverError, compose::ComposeOptions};
 use serde_json::Value;
 
-use super::{
-    cli::Cli,
-    config::{entries, items, text},
-};
+use super::cli::Cli;
 use crate::docker::{Boxed, engine::Engine};
+use crate::json::{entries, items, text};
 
 /// A service of a user's project.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -20,9 +20,8 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// Follows `DOCKER_HOST`, `DOCKER_CONTEXT` or `docker context use`, in this order.
     pub(crate) fn find(variable: impl Fn(&str) -> Option<String>) -> Result<Self, DriverError> {
-        let variable = |name| variable(name).filter(|value| !value.is_empty());
-        let home = PathBuf::from(variable("HOME").unwrap_or_default());
-        let folder = variable("DOCKER_CONFIG").map_or_else(|| home.join(".docker"), PathBuf::from);
+        let variable = |name: &str| variable(name).filter(|value| !value.is_empty());
+        let folder = settings_folder(variable);
         if let Some(host) = variable("DOCKER_HOST") {
             let has_tls = host.starts_with("tcp://") && variable("DOCKER_TLS_VERIFY").is_some();
             let certificates = has_tls.then(|| variable("DOCKER_CERT_PATH").map_or(folder, PathBuf::from));
@@ -59,6 +58,12 @@ impl Endpoint {
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
     }
+}
+
+/// The folder with the settings of the `docker` command.
+pub(crate) fn settings_folder(variable: impl Fn(&str) -> Option<String>) -> PathBuf {
+    let home = PathBuf::from(variable("HOME").unwrap_or_default());
+    variable("DOCKER_CONFIG").map_or_else(|| home.join(".docker"), PathBuf::from)
 }
 
 fn read(path: &Path) -> Option<Value> {

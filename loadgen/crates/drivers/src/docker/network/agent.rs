@@ -6,7 +6,6 @@ use std::{
     collections::BTreeMap,
     net::IpAddr,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use bollard::models::HostConfig;
@@ -16,30 +15,19 @@ use loadgen_sandbox::network::{
     agent::{Place, Setup},
     is_privileged,
 };
-use serde::{Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
-use tokio::{
-    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
 use veil_types::NodeId;
 
+use crate::agent::Agent;
 use crate::docker::{
     Boxed,
     definition::confined,
     engine::Engine,
-    error::EngineError,
     helper::{Helper, container_name},
     image,
 };
 
 /// The memory of an agent's container, bytes. It holds the packets in flight.
 const MEMORY: u64 = 1 << 30;
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// A message, and where its answer goes.
-type Call = (Value, oneshot::Sender<Result<Value, String>>);
 
 /// Checks that network faults work on containers, by starting an agent in an empty network. `program` is the executable
 /// of the run.
@@ -108,9 +96,7 @@ impl Launcher {
             Some(_) => Place::Current,
             None => target.map_or(Place::New, |target| Place::Process(target.pid, target.address)),
         };
-        let (calls, incoming) = mpsc::unbounded_channel();
-        tokio::spawn(exchange(helper, incoming));
-        let agent = Agent { container: target.map_or("containers", |target| target.name).to_owned(), calls };
+        let agent = Agent::new(target.map_or("containers", |target| target.name), helper);
         let observed = self.observes_calls.then(|| hosts.iter().map(|(id, host)| (*host, *id)).collect());
         let link_local = agent.call(Setup { place, host, seed: self.seed, observed }).await?;
         Ok((agent, link_local))
@@ -127,58 +113,5 @@ impl Launcher {
         };
         Helper::container(&self.engine, image, &self.run, (role, &container_name(&self.run, role)), settings)
             .await
-    }
-}
-
-/// A running agent. It exits when the last clone is dropped.
-#[derive(Clone)]
-pub(super) struct Agent {
-    container: String,
-    calls: mpsc::UnboundedSender<Call>,
-}
-
-impl Agent {
-    pub(super) async fn call<T: DeserializeOwned>(&self, message: impl Serialize) -> Result<T, DriverError> {
-        let (sender, answer) = oneshot::channel();
-        // If the agent has exited, this drops the sender.
-        let _ = self.calls.send((json!(message), sender));
-        let reason = match timeout(ANSWER_TIMEOUT, answer).await {
-            Ok(Ok(Ok(value))) => return serde_json::from_value(value).map_err(DriverError::new),
-            Ok(Ok(Err(reason))) => reason,
-            Ok(Err(_)) => "the helper process has exited".to_owned(),
-            Err(_) => "the helper process does not answer".to_owned(),
-        };
-        Err(EngineError::Agent { container: self.container.clone(), reason }.into())
-    }
-}
-
-/// Sends calls and returns their answers, until either side ends.
-async fn exchange(
-    Helper { mut input, output }: Helper,
-    mut calls: mpsc::UnboundedReceiver<Call>,
-) -> Option<()> {
-    let pending = parking_lot::Mutex::new(BTreeMap::<u64, oneshot::Sender<Result<Value, String>>>::new());
-    let writing = async {
-        let mut number = 0;
-        while let Some((message, caller)) = calls.recv().await {
-            number += 1;
-            pending.lock().insert(number, caller);
-            let line = format!("[{number},{message}]\n");
-            input.write_all(line.as_bytes()).await.ok()?;
-        }
-        Some(())
-    };
-    let reading = async {
-        let mut lines = BufReader::new(output).lines();
-        while let Ok(Some(line)) = lines.next_line().await {
-            let (number, result): (u64, _) = serde_json::from_str(&line).ok()?;
-            // The caller may have given up.
-            let _ = pending.lock().remove(&number)?.send(result);
-        }
-        Some(())
-    };
-    tokio::select! {
-        ended = writing => ended,
-        ended = reading => ended,
     }
 }

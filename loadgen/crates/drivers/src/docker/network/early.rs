@@ -9,9 +9,9 @@ use veil_types::NodeId;
 
 use super::{
     agent::{Launcher, Target},
-    kernel::{Launched, hosts},
+    kernel::Launched,
 };
-use crate::docker::engine::Engine;
+use crate::{agent::hosts, docker::engine::Engine};
 
 /// A container of a project, which need not run yet.
 pub(crate) struct Planned<'a> {

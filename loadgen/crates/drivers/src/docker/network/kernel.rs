@@ -9,7 +9,12 @@ use std::{
     time::Duration,
 };
 
-use crate::{fabric::Fabric, isolated, routes::PROBE_TIMEOUT};
+use crate::{
+    agent::{self, Agent, hosts},
+    fabric::Fabric,
+    isolated,
+    routes::PROBE_TIMEOUT,
+};
 use futures_util::future::{BoxFuture, join_all, try_join_all};
 use ipnet::IpNet;
 use loadgen_calls::control::{Command, Event};
@@ -18,7 +23,7 @@ use loadgen_cluster::{
     link::{DirectedLink, Links, OUTSIDE, Shape, Traffic},
     spec::{Blueprint, Placement},
 };
-use loadgen_sandbox::network::{Conditions, Counters, Host, Link, agent::Request, is_privileged};
+use loadgen_sandbox::network::{Counters, Host, Link, agent::Request, is_privileged};
 use serde::de::IgnoredAny;
 use tokio::{
     sync::{Mutex, RwLock},
@@ -28,7 +33,7 @@ use tokio::{
 use veil_types::NodeId;
 
 use super::{
-    agent::{Agent, Launcher, Target},
+    agent::{Launcher, Target},
     blackhole::Blackhole,
     probe,
 };
@@ -60,11 +65,6 @@ pub(crate) struct Launched {
     pub(super) pid: i64,
     pub(super) agent: Agent,
     pub(super) link_local: Vec<IpAddr>,
-}
-
-/// What agents call these containers, and [`OUTSIDE`], as far as there are numbers.
-pub(super) fn hosts(ids: impl Iterator<Item = NodeId>) -> BTreeMap<NodeId, Host> {
-    ids.chain([OUTSIDE]).zip((1..u8::MAX).map(Host)).collect()
 }
 
 /// The links between containers of this machine.
@@ -239,11 +239,10 @@ impl Kernel {
         }
         let mut setting = Vec::new();
         for (id, (_, agent)) in &state.agents {
-            let links = self.links_of(*id).map(|link| {
-                let conditions = isolated::conditions(&self.links.shape(link));
-                (self.link(link), share(conditions, link.1 == *id, state.agents.contains_key(&link.1)))
+            let links = agent::conditions(*id, &self.hosts, &self.links, |receiver| {
+                state.agents.contains_key(&receiver)
             });
-            setting.push(agent.call::<()>(Request::Set(state.addresses.clone(), links.collect())));
+            setting.push(agent.call::<()>(Request::Set(state.addresses.clone(), links)));
         }
         try_join_all(setting).await.map(drop)
     }
@@ -291,10 +290,7 @@ impl Kernel {
     }
 
     fn links_of(&self, id: NodeId) -> impl Iterator<Item = DirectedLink> {
-        self.hosts
-            .keys()
-            .filter(move |other| **other != id)
-            .flat_map(move |other| [(id, *other), (*other, id)])
+        agent::links_of(id, &self.hosts)
     }
 
     fn link(&self, (from, to): DirectedLink) -> Link {
@@ -329,7 +325,7 @@ impl CallControl for Kernel {
 
 impl Fabric for Kernel {
     fn name(&self) -> &'static str {
-        "direct; a helper in the network of each container drops or delays packets"
+        agent::DESCRIPTION
     }
 
     fn links(&self) -> &Links {
@@ -408,15 +404,5 @@ impl Fabric for Kernel {
                 "n{node} has no network of its own, so its links cannot be cut: remove its `network_mode`"
             ))
         })
-    }
-}
-
-/// What the agent at one end of a link does of its conditions. Both hold a cut, so that it outlasts the restart of either.
-/// The rest is up to the receiver, so that packets in flight outlast their sender.
-fn share(conditions: Conditions, is_receiver: bool, receiver_has_agent: bool) -> Conditions {
-    if conditions.cut.is_some() || is_receiver || !receiver_has_agent {
-        conditions
-    } else {
-        Conditions::default()
     }
 }

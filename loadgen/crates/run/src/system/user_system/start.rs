@@ -8,15 +8,16 @@ use std::{
 
 use loadgen_client::{ClientOptions, Leaders, Op, SystemClient};
 use loadgen_cluster::{
-    Cluster, DriverError, NodeStates, Operator, ProgramStage,
+    Cluster, Driver, DriverError, NodeStates, Operator, ProgramStage,
     access::NodeAccess,
     error::{LocalError, at_path},
     log::Log,
+    manifests::ManifestOptions,
     mask::Mask,
     retention::Retention,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
-use loadgen_drivers::docker::Origin;
+use loadgen_drivers::{docker::Origin, kubernetes};
 use loadgen_scenario::{Scenario, UserSystem, client::Driving, node::Source};
 use parking_lot::Mutex;
 
@@ -30,7 +31,7 @@ use crate::{
     progress::Step,
     redaction::SecretDiscovery,
     rules::{Rules, Site},
-    start::{driver_options, launch},
+    start::{self, driver_options, launch},
 };
 
 struct UserNodes {
@@ -126,13 +127,25 @@ async fn launch_nodes(
         return Ok((Arc::new(cluster), system.describe_all(&addresses)));
     }
     let mut discovery = None;
-    let origin = match &system.node.source {
-        Source::Commands => None,
-        Source::Image(name) => Some(Origin::Image(name.clone())),
-        Source::Compose(_) => system.compose().map_err(DriverError::new)?.map(|project| {
-            let listener = discovery.insert(SecretDiscovery::new(system, &project, run));
-            Origin::Compose(project, listener.clone())
-        }),
+    let site = match &system.node.source {
+        Source::Commands => start::Site::Processes,
+        Source::Image(name) if options.scenario.cluster.driver == Driver::Kubernetes => {
+            start::Site::pods(options, kubernetes::Origin::Image(name.clone()))
+        }
+        Source::Image(name) => start::Site::Containers(Origin::Image(name.clone())),
+        Source::Manifests(manifests) => {
+            let files = manifests.files.iter().map(|file| system.folder.join(file)).collect();
+            start::Site::pods(
+                options,
+                kubernetes::Origin::Manifests(ManifestOptions { files, ..manifests.clone() }),
+            )
+        }
+        Source::Compose(_) => {
+            system.compose().map_err(DriverError::new)?.map_or(start::Site::Processes, |project| {
+                let listener = discovery.insert(SecretDiscovery::new(system, &project, run));
+                start::Site::Containers(Origin::Compose(project, listener.clone()))
+            })
+        }
     };
     let blueprint = Arc::new(UserNodes::new(system, options.scenario.cluster.nodes, attached)?);
     let mut placing = driver_options(options, run);
@@ -142,7 +155,7 @@ async fn launch_nodes(
     if system.has_private_data() {
         placing.retention = Retention::keep_if(placing.retention.keeps());
     }
-    let launched = launch(placing, origin, blueprint.clone()).await;
+    let launched = launch(placing, site, blueprint.clone()).await;
     if let Some(discovery) = discovery {
         *system = discovery.system();
     }

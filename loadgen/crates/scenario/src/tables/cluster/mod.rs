@@ -39,13 +39,16 @@ table! {
         /// up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them
         /// only by name, or as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
         workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers();
-        /// processes, [containers](../testing/drivers.md#docker), [on several hosts](../testing/drivers.md#many-hosts), or
+        /// processes, [containers](../testing/drivers.md#docker), [on several hosts](../testing/drivers.md#many-hosts),
+        /// [pods](../testing/kubernetes.md), or
         /// [simulated](../testing/simulated-driver.md)
         driver: Option<Driver> = choice(&Driver::ALL, Driver::name).optional().by_default("\"process\"")
             => cluster.driver.name();
         /// the [machines](../testing/drivers.md#many-hosts) of the `hosts` driver
         hosts: Vec<Host> = list(subtable("host")).read(hosts).or_value(Vec::new())
             => (!cluster.hosts.is_empty()).then(|| Vec::from_iter(cluster.hosts.iter().map(HostKeys::write)));
+        /// the image with [Veil's executable](../testing/kubernetes.md#veils-image), for the `kubernetes` driver
+        image: Option<String> = string("the name of an image").optional().by_default("that of the release") => cluster.image.clone();
         /// `false`: plain TCP; not in containers
         tls: Option<bool> = flag().optional().by_default("true") => cluster.has_tls();
         /// for each container, such as `0.5`
@@ -120,6 +123,7 @@ pub(super) fn read(keys: &ClusterKeys, described: Option<Box<UserSystem>>) -> Re
         _ => check_other_system(&cluster, keys)?,
     }
     cluster.hosts = keys.hosts()?;
+    cluster.image = keys.image()?;
     cluster.limits =
         NodeLimits { cpus: keys.cpus()?, memory_bytes: keys.memory()?, disk_bytes: keys.disk()? };
     if let Some(item) = keys.distance() {

@@ -6,7 +6,7 @@ use loadgen_cluster::compose::External;
 use serde_json::{Value, json};
 
 use super::{Inputs, NAMESPACES, PlanError, Table, external_name, mounts};
-use crate::docker::compose::config::{entries, items, text};
+use crate::json::{entries, items, text};
 
 /// With each of these, a container can leave its namespaces, or change the machine.
 const CAPABILITIES: [&str; 10] = [

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path};
 use serde_json::Value;
 
 use super::{Inputs, Table, confinement::is_engine_socket, mounts, ports};
-use crate::docker::compose::config::{items, text};
+use crate::json::{items, text};
 
 /// Each is the first word of its labels.
 const PROXIES: [&str; 7] = ["traefik", "caddy", "easyhaproxy", "reproxy", "tsdproxy", "dockflare", "swag"];

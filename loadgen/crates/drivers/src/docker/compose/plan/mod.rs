@@ -24,7 +24,7 @@ pub(super) use self::{
     mounts::{Data, Seed},
     services::{NAMESPACES, canonical_image},
 };
-use super::config::{entries, take};
+use crate::json::{entries, take};
 
 /// The services, networks or volumes of a configuration, by their keys.
 type Table = BTreeMap<String, Value>;

@@ -10,7 +10,7 @@ use loadgen_cluster::compose::External;
 use serde_json::{Value, json};
 
 use super::{Inputs, Plan, Table, external_name, table};
-use crate::docker::compose::config::{items, items_mut, take, text};
+use crate::json::{items, items_mut, take, text};
 
 /// Data of the user.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use loadgen_cluster::compose::External;
 use serde_json::{Value, json};
 
 use super::{Inputs, Plan, PlanError, Table, external_name, subnets};
-use crate::docker::compose::config::{entries, items, items_mut, map_strings, take, text};
+use crate::json::{entries, items, items_mut, map_strings, take, text};
 
 /// The network in which clients reach services that have only external ones.
 const ACCESS: &str = "veil-access";

@@ -6,7 +6,7 @@ use loadgen_cluster::compose::External;
 use serde_json::Value;
 
 use super::{Inputs, PlanError, Table};
-use crate::docker::compose::config::{items, take, text};
+use crate::json::{items, take, text};
 
 /// The ports of this machine that an entry of `ports` names, unless the engine chooses one.
 pub(super) fn published(entry: &Value) -> Option<RangeInclusive<u16>> {

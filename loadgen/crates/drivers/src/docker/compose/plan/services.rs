@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::{Container, Inputs, PlanError, Table};
-use crate::docker::compose::config::{entries, items, items_mut, take, text};
+use crate::json::{entries, items, items_mut, take, text};
 
 /// The keys with which a container joins a namespace of another.
 pub(in crate::docker::compose) const NAMESPACES: [&str; 3] = ["network_mode", "pid", "ipc"];

@@ -1,0 +1,34 @@
+# naive.yaml with a readiness probe and a pause before the end.
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: web }
+spec:
+  replicas: 2
+  selector: { matchLabels: { app: web } }
+  template:
+    metadata: { labels: { app: web } }
+    spec:
+      containers:
+        - name: web
+          image: busybox:1.37
+          # Like most servers, it takes a moment to start. It exits as soon as it is asked to.
+          command:
+            - sh
+            - -c
+            - |
+              trap exit TERM
+              mkdir /www && echo hello > /www/index.html
+              sleep 3
+              httpd -f -v -p 8080 -h /www &
+              wait
+          # A new pod gets requests only once it listens.
+          readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1 }
+          # An old pod serves on until each node has taken it out of the Service.
+          lifecycle: { preStop: { sleep: { seconds: 3 } } }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: web }
+spec:
+  selector: { app: web }
+  ports: [{ port: 80, targetPort: 8080 }]
