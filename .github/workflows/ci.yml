@@ -56,6 +56,5 @@ jobs:
           # `cargo install --git` cannot read a shallow clone, and the upgrade builds an earlier commit.
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
-      - if: matrix.part == 'systems'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run ${{ matrix.part }}
