@@ -139,6 +139,8 @@ impl Summary {
 
     /// The verdict, and the reason if it is no pass.
     pub(crate) fn verdict(&self) -> (Verdict, Option<String>) {
+        let mut writes = self.call_points.unbroken_writes();
+        writes.retain(|call| self.probes.as_ref().is_none_or(|probed| !probed.reset_calls.contains(call)));
         let hunt = Hunt {
             runs: self.runs,
             undecided: self.undecided,
@@ -147,7 +149,7 @@ impl Summary {
             open_doubt: self.doubts.first_open().map(|doubt| &*doubt.text),
             checks_nothing: self.has_dropped_checks && self.properties.examined_by().next().is_none(),
             has_faults: !self.decided.is_empty(),
-            gaps: Gaps { members: self.coverage.missed(), writes: self.call_points.unbroken_writes() },
+            gaps: Gaps { members: self.coverage.missed(), writes },
             unanswered: self.properties.unanswered(),
             may_leak: self.growth.as_ref().is_some_and(|growth| growth.is_undecided),
         };

@@ -27,7 +27,7 @@ const MAX_LINE: usize = 400;
 /// What is to be probed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Order {
-    /// No probe begins after this time. With none, the requests are only timed.
+    /// No probe begins after this time, but for the first at each write, which have as long again. With none, the requests are only timed.
     pub time_limit: Duration,
     /// The types of faults that are not to be used.
     pub excluded: Vec<String>,
@@ -52,6 +52,8 @@ pub struct Probed {
     pub is_cut_short: bool,
     /// The requests that had a probe.
     pub requests: BTreeSet<String>,
+    /// The calls that a probe has reset.
+    pub reset_calls: BTreeSet<String>,
     /// The requests that may write, and had none.
     pub skipped: BTreeSet<String>,
     /// What is neither all nor nothing, each once. This includes the states to review.

@@ -38,6 +38,11 @@ impl Probe {
         }
     }
 
+    /// The name of the call, if it resets that.
+    pub(super) fn reset_call(&self) -> Option<String> {
+        (self.fault == Fault::Break(Action::Reset)).then(|| self.point.call.to_string())
+    }
+
     pub(super) fn twice(&self) -> Option<Twice> {
         if let Fault::Duplicate(twice) = self.fault { Some(twice) } else { None }
     }

@@ -1,6 +1,6 @@
 //! The course of the probes: samples without a fault, a probe at each call, and the confirmation of each suspect.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use loadgen_client::Twice;
 use loadgen_data::{Deviation, Expectation, Judgement};
@@ -85,9 +85,11 @@ impl<'a> Prober<'a> {
         Self { bench, order, tell, probed, usual_s, deadline, grace }
     }
 
-    fn goes_on(&self) -> bool {
+    /// A hunt cannot pass until each write was reset, so the work for that `is_required`, and has twice the time.
+    fn goes_on(&self, is_required: bool) -> bool {
+        let overtime = if is_required { self.order.time_limit } else { Duration::ZERO };
         let has_failed = self.probed.broken.iter().any(|one| one.is_finding() && one.accepted.is_none());
-        Instant::now() < self.deadline && (self.order.keeps_going || !has_failed)
+        Instant::now() < self.deadline + overtime && (self.order.keeps_going || !has_failed)
     }
 
     /// Breaks the most telling calls of all requests first.
@@ -96,7 +98,7 @@ impl<'a> Prober<'a> {
         let mut targets = self.bench.targets.clone();
         targets.retain(|target| self.order.request.as_ref().is_none_or(|only| only == target.name));
         for target in targets {
-            let learned = match self.goes_on() {
+            let learned = match self.goes_on(true) {
                 true if !target.may_write && !self.bench.commits(target).await? => continue,
                 true => self.learn(target).await?,
                 false if target.may_write => Err("its turn did not come".to_owned()),
@@ -109,7 +111,7 @@ impl<'a> Prober<'a> {
                         target.name,
                         counted(subject.probes.len() as u64, "probe")
                     ));
-                    self.probe_rank(&mut subject, 0).await?;
+                    self.probe_rank(&mut subject, Some(0)).await?;
                     subjects.push(subject);
                 }
                 Err(why) => {
@@ -118,7 +120,7 @@ impl<'a> Prober<'a> {
                 }
             }
         }
-        for rank in 1..=2 {
+        for rank in [None, Some(1), Some(2)] {
             for subject in &mut subjects {
                 self.probe_rank(subject, rank).await?;
             }
@@ -198,9 +200,15 @@ impl<'a> Prober<'a> {
         })
     }
 
-    async fn probe_rank(&mut self, subject: &mut Subject<'a>, rank: u8) -> Result<(), ProbeError> {
-        while self.goes_on()
-            && let Some(place) = subject.probes.iter().position(|probe| probe.rank == rank)
+    /// Makes the probes of a rank, or else one at each write that has had none.
+    async fn probe_rank(&mut self, subject: &mut Subject<'a>, rank: Option<u8>) -> Result<(), ProbeError> {
+        let is_due = |probe: &Probe, reset: &BTreeSet<String>| match rank {
+            Some(rank) => probe.rank == rank,
+            None => probe.rank < 2 && probe.reset_call().is_some_and(|call| !reset.contains(&call)),
+        };
+        while self.goes_on(rank.is_none())
+            && let Some(place) =
+                subject.probes.iter().position(|probe| is_due(probe, &self.probed.reset_calls))
         {
             let probe = subject.probes.remove(place);
             if let Err(why) = self.examine(subject, &probe).await? {
@@ -320,6 +328,7 @@ impl<'a> Prober<'a> {
             return Ok(Ok(()));
         };
         self.probed.probes += 1;
+        self.probed.reset_calls.extend(probe.reset_call());
         self.probed.requests.insert(subject.target.name.to_owned());
         let suspect = self.await_repair(subject, &mut made, probe).await?;
         if suspect.is_none_or(|one| self.is_known(&subject.signature(&one), probe)) {
