@@ -1,6 +1,6 @@
 //! Talks to the helpers that inject faults in a container, such as the sandbox's [agent](loadgen_sandbox::network::agent).
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, pin::Pin, time::Duration};
 
 use loadgen_cluster::{
     DriverError,
@@ -10,18 +10,24 @@ use loadgen_sandbox::network::{Conditions, Host, Link};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
     sync::{mpsc, oneshot},
     time::timeout,
 };
 use veil_types::NodeId;
 
-use crate::{docker::helper::Helper, isolated};
+use crate::isolated;
 
 /// How a report describes links with agents.
 pub(crate) const DESCRIPTION: &str =
     "direct; a helper in the network of each container drops or delays packets";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A running helper. However the run ends, the input closes, and the helper exits.
+pub(crate) struct Helper {
+    pub(crate) input: Pin<Box<dyn AsyncWrite + Send>>,
+    pub(crate) output: Pin<Box<dyn AsyncRead + Send>>,
+}
 
 /// A message, and where its answer goes.
 type Call = (Value, oneshot::Sender<Result<Value, String>>);

@@ -3,7 +3,6 @@
 use std::{
     io,
     path::Path,
-    pin::Pin,
     process::Stdio,
     sync::atomic::{AtomicU64, Ordering},
 };
@@ -17,23 +16,20 @@ use futures_util::TryStreamExt as _;
 use loadgen_cluster::{DriverError, error::at_path};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     process::Command,
 };
 use tokio_util::io::StreamReader;
 
-use crate::docker::{
-    definition::{create_container, no_health_check},
-    engine::Engine,
-    error::failed,
-    owner,
+use crate::{
+    agent::Helper,
+    docker::{
+        definition::{create_container, no_health_check},
+        engine::Engine,
+        error::failed,
+        owner,
+    },
 };
-
-/// A running helper. However the run ends, the input closes, and the helper exits.
-pub(crate) struct Helper {
-    pub(crate) input: Pin<Box<dyn AsyncWrite + Send>>,
-    pub(crate) output: Pin<Box<dyn AsyncRead + Send>>,
-}
 
 pub(crate) fn arguments(role: &str) -> Vec<String> {
     vec!["server".to_owned(), "--config".to_owned(), format!("@{role}")]

@@ -141,7 +141,7 @@ async fn run(engine: &Engine, scratch: &Path) -> Result<ExitCode, Failure> {
             // The command can do with another size.
             let _ = terminal::follow(engine, &name).await;
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     let shown = async {
         loop {

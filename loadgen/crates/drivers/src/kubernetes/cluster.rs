@@ -1,13 +1,10 @@
 //! A cluster of pods, whichever system they run.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     fmt,
     path::PathBuf,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
@@ -18,89 +15,20 @@ use loadgen_cluster::{
     error::LocalError,
     evidence::Observation,
     pool::Launcher,
-    spec::{Blueprint, DriverOptions, Placement},
+    spec::{Blueprint, Placement},
 };
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use veil_types::{Member, NodeId};
 
 use super::{
-    Origin, PodOptions,
-    definition::{HELPER, Rights},
-    generators::{Generator, InPods},
-    helper::Request,
-    kubectl::{Kubectl, PROGRAM},
-    links::PodLinks,
-    manifests::Workload,
-    members::Slot,
-    namespace::Namespace,
-    pods::Pods,
-    tunnel::Tunnel,
+    Origin, definition::HELPER, helper::Request, launcher::InPods, members::Slot, namespace::Namespace,
+    shared::Shared, tunnel::Tunnel,
 };
-use crate::{agent::Agent, docker::helper::arguments, json::text};
+use crate::{agent::Agent, json::text};
 
 /// How long the last lines of a log may take to arrive.
 const LOG_DELAY: Duration = Duration::from_millis(200);
-
-/// What the tasks of a cluster share.
-pub(super) struct Shared {
-    pub(super) kubectl: Kubectl,
-    pub(super) driver: DriverOptions,
-    pub(super) options: PodOptions,
-    pub(super) pods: Pods,
-    /// What logs must not show.
-    pub(super) secrets: loadgen_cluster::mask::Mask,
-    /// The nodes in their order, and then the other members.
-    pub(super) slots: Vec<Slot>,
-    /// Those of manifests, with that of the nodes first. Otherwise, the run starts the nodes' containers itself.
-    pub(super) workloads: Option<Vec<Workload>>,
-    /// Whether each member's pod has a helper.
-    pub(super) has_helpers: bool,
-    /// Why a pod has none, by its UID.
-    pub(super) helper_errors: Mutex<BTreeMap<String, String>>,
-    /// `None` if no fault acts on links.
-    pub(super) links: Option<PodLinks>,
-    pub(super) ready_timeout: Duration,
-    pub(super) generators: Mutex<Vec<Arc<Generator>>>,
-    /// Set from the end of the start to the first fault.
-    pub(super) is_calm: AtomicBool,
-    /// The index of the first member that has exited by itself, and how.
-    pub(super) exit: OnceLock<(usize, String)>,
-}
-
-impl Shared {
-    pub(super) fn rights(&self) -> Rights {
-        if self.links.is_some() { Rights::Network } else { Rights::Root }
-    }
-
-    /// Whether nothing explains an exit. After a fault, it is the job of Kubernetes to restart what has failed.
-    pub(super) fn is_undisturbed(&self) -> bool {
-        self.is_calm.load(Ordering::SeqCst)
-    }
-
-    pub(super) fn note_crash(&self, index: usize, how: String) {
-        self.exit.get_or_init(|| (index, how));
-    }
-
-    /// Unpacks an archive in one of the run's own pods.
-    pub(super) async fn send(&self, pod: &str, archive: Vec<u8>) -> Result<(), DriverError> {
-        let role = arguments("unpack");
-        let words = ["exec", "--stdin", pod, "--container", HELPER, "--", PROGRAM]
-            .into_iter()
-            .chain(role.iter().map(String::as_str));
-        self.kubectl.run(&format!("send {pod} its files"), &Vec::from_iter(words), &archive).await.map(drop)
-    }
-
-    pub(super) async fn pass_on_violations(&self) {
-        let (generators, run) = (self.generators.lock().clone(), self.driver.folder.with_file_name(""));
-        for result in
-            join_all(generators.iter().map(|one| one.pass_on_violations(run.components().as_path()))).await
-        {
-            // The run reports a generator that has ended.
-            _ = result.inspect_err(|error| tracing::info!(%error, "no wrong answers were fetched"));
-        }
-    }
-}
 
 /// The nodes of a blueprint as pods. Dropping it deletes their namespace; logs are kept.
 pub struct PodCluster {
@@ -238,7 +166,7 @@ impl Cluster for PodCluster {
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let generators = self.shared.generators.lock().split_off(0);
-            let fetching = join_all(generators.iter().map(|one| one.fetch(&self.shared)));
+            let fetching = join_all(generators.iter().map(|one| one.fetch(&self.shared.kubectl)));
             for error in
                 tokio::join!(fetching, tokio::time::sleep(LOG_DELAY)).0.into_iter().filter_map(Result::err)
             {

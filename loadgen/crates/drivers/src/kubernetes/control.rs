@@ -89,7 +89,7 @@ impl PodCluster {
         let is_cut_off = self.shape((OUTSIDE, slot.id)).is_cut() || self.shape((slot.id, OUTSIDE)).is_cut();
         match &mut spec.ready {
             Ready::Http(address, ..) if !is_cut_off => {
-                *address = self.forwarded[&address.to_string()].parse().map_err(DriverError::new)?
+                *address = self.forwarded[&address.to_string()].parse().map_err(DriverError::new)?;
             }
             Ready::Command(_) => {}
             _ => return Ok(()),
@@ -263,7 +263,7 @@ impl Rollout for PodCluster {
             for node in nodes {
                 match self.shared.workloads {
                     Some(_) => {
-                        names.push(self.restart(node.id).await.and_then(|()| node.pod())?.name().to_owned())
+                        names.push(self.restart(node.id).await.and_then(|()| node.pod())?.name().to_owned());
                     }
                     // The run is the controller of these nodes.
                     None => self.stop(node.id).await.and(self.restart(node.id).await)?,

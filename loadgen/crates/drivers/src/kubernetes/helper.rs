@@ -16,6 +16,10 @@ use serde_json::{Value, json};
 
 use crate::procfs::{Process, numbered_entries};
 
+/// The run directory as a generator sees it, and where it records.
+pub(super) const RUN: &str = "/data/run";
+pub(super) const RECORDS: &str = "/data/run/generators/own";
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,7 +54,7 @@ pub fn main(role: &str) -> ExitCode {
 
 fn pack() -> io::Result<()> {
     let mut archive = tar::Builder::new(io::BufWriter::new(io::stdout().lock()));
-    archive.append_dir_all("records", super::generators::RECORDS)?;
+    archive.append_dir_all("records", RECORDS)?;
     archive.into_inner()?.flush()
 }
 

@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use super::error::KubernetesError;
-use crate::docker::helper::{Helper, arguments};
+use crate::{agent::Helper, docker::helper::arguments};
 
 /// Where Veil's image has its executable.
 pub(super) const PROGRAM: &str = "/veil";

@@ -7,13 +7,16 @@ mod error;
 mod generators;
 pub mod helper;
 mod kubectl;
+mod launcher;
 mod links;
 mod manifests;
 mod members;
 mod namespace;
 mod pods;
+mod shared;
 mod start;
 pub mod tunnel;
+mod watch;
 
 use std::path::PathBuf;
 

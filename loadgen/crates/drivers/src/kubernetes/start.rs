@@ -23,23 +23,24 @@ use tokio::{
 
 use super::{
     Origin, PodOptions,
-    cluster::{PodCluster, Shared},
+    cluster::PodCluster,
     definition::{self, HELPER, Rights},
     error::KubernetesError,
     kubectl::{self, Kubectl, PROGRAM},
     links::PodLinks,
     manifests::{Inputs, Plan},
-    members::{self, Slot},
+    members::Slot,
     namespace::{self, Namespace},
     pods::{PodMap, Pods},
+    shared::Shared,
     tunnel::Tunnel,
+    watch,
 };
 use crate::{
-    agent::Agent,
+    agent::{Agent, Helper},
     docker::{
         definition::{DATA, FILES},
         files,
-        helper::Helper,
         network::{hosts::choose_ports, probe},
     },
     json::{items, text},
@@ -97,7 +98,7 @@ impl PodCluster {
                 links,
             });
             let mut tasks = JoinSet::new();
-            tasks.spawn(members::follow(shared.clone()));
+            tasks.spawn(watch::follow(shared.clone()));
             let polling = shared.clone();
             tasks.spawn(async move {
                 loop {
@@ -270,7 +271,7 @@ fn slots(layout: &Layout, plan: Option<&Plan>, folder: &Path) -> Result<Vec<Slot
 }
 
 fn place(layout: &Layout, addresses: &[IpAddr]) -> Vec<Placement> {
-    let at = |((id, ports), address): (&(u64, Vec<(String, u16)>), &IpAddr)| Placement {
+    let at = |((id, ports), address): (&(u64, Vec<_>), &IpAddr)| Placement {
         runtime: Runtime::Container,
         dir: FILES.to_owned(),
         data: DATA.to_owned(),

@@ -34,6 +34,9 @@ use crate::disk::{answer, read_at, timespec};
 const TTL: Duration = Duration::from_secs(1);
 const CACHED: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE;
 
+/// The inode, type and name of a file in a folder.
+type Entry = (u64, FileType, std::ffi::OsString);
+
 pub(super) struct Files(Mutex<Tables>);
 
 #[derive(Default)]
@@ -43,7 +46,7 @@ struct Tables {
     /// Those numbers, by device and inode.
     numbers: HashMap<(u64, u64), u64>,
     open: HashMap<u64, Arc<File>>,
-    listings: HashMap<u64, Arc<Vec<(u64, FileType, std::ffi::OsString)>>>,
+    listings: HashMap<u64, Arc<Vec<Entry>>>,
     last: u64,
 }
 
@@ -356,7 +359,7 @@ impl Filesystem for Files {
         let file = self.handle(handle);
         // A wait must not hold up the request that ends it.
         std::thread::spawn(move || {
-            answer!(reply, file.and_then(|file| Ok(rustix::fs::flock(&*file, operation)?)))
+            answer!(reply, file.and_then(|file| Ok(rustix::fs::flock(&*file, operation)?)));
         });
     }
 

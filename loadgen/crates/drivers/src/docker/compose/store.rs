@@ -18,11 +18,12 @@ use futures_util::TryStreamExt as _;
 use loadgen_cluster::{DriverError, error::at_path};
 
 use super::plan::{Data, Plan, PlanError, Seed};
+use crate::agent::Helper;
 use crate::docker::{
     definition::{HOLDER_MEMORY, confined, create_container},
     engine::Engine,
     error::failed,
-    helper::{Helper, container_name},
+    helper::container_name,
     image,
     mount::{Access, bind, volume},
     owner,

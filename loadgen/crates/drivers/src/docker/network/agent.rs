@@ -17,14 +17,8 @@ use loadgen_sandbox::network::{
 };
 use veil_types::NodeId;
 
-use crate::agent::Agent;
-use crate::docker::{
-    Boxed,
-    definition::confined,
-    engine::Engine,
-    helper::{Helper, container_name},
-    image,
-};
+use crate::agent::{Agent, Helper};
+use crate::docker::{Boxed, definition::confined, engine::Engine, helper::container_name, image};
 
 /// The memory of an agent's container, bytes. It holds the packets in flight.
 const MEMORY: u64 = 1 << 30;

@@ -7,7 +7,10 @@ use loadgen_cluster::DriverError;
 use parking_lot::Mutex;
 
 use super::agent::Launcher;
-use crate::docker::{definition::HOST_NETWORK, engine::Engine, error::failed, helper::Helper};
+use crate::{
+    agent::Helper,
+    docker::{definition::HOST_NETWORK, engine::Engine, error::failed},
+};
 
 /// The [helper](loadgen_sandbox::network::firewall) that holds the rules.
 pub(crate) struct Firewall {
