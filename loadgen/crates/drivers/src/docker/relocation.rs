@@ -184,6 +184,11 @@ async fn start(
     let entry = entry(name, &shared.mountpoint, scratch).map_err(DriverError::new)?;
     let fuse = Some("/dev/fuse".to_owned());
     let attempt = async |socket: &str| {
+        let mut mounts = vec![bind(Path::new(socket), SOCKET, Access::Write)?, volume(name, SHARED)];
+        if socket != Host::SOCKET {
+            // A rootless engine may not mount a new /proc for the processes of its host.
+            mounts.push(bind(Path::new("/proc"), "/proc", Access::Write)?);
+        }
         let body = ContainerCreateBody {
             image: Some(image.clone()),
             cmd: Some(arguments("enter")),
@@ -196,7 +201,7 @@ async fn start(
                 network_mode: Some(HOST_NETWORK.to_owned()),
                 // A run follows the processes of its containers.
                 pid_mode: Some("host".to_owned()),
-                mounts: Some(vec![bind(Path::new(socket), SOCKET, Access::Write)?, volume(name, SHARED)]),
+                mounts: Some(mounts),
                 cap_add: Some(vec!["SYS_ADMIN".to_owned()]),
                 security_opt: Some(["apparmor=unconfined", "label=disable"].map(str::to_owned).to_vec()),
                 devices: Some(vec![DeviceMapping {
