@@ -154,7 +154,7 @@ enum Command {
     Init(InitArgs),
     /// Smoke-test a scenario: start the nodes, and send each operation once.
     ///
-    /// Prints each request and response. Exits with 0 if all is as expected, and with 1 if not.
+    /// Says what works and what does not; -v also prints each request, response and call. Exits with 0 if all is as expected, and with 1 if not.
     Try(TryArgs),
     /// Learn rules for an application's data from its databases, and write them to a file.
     ///
@@ -287,7 +287,8 @@ fn main() -> ExitCode {
     // First of all, so that an unknown name is reported at once.
     #[cfg(feature = "mutants")]
     veil_types::mutant::planted();
-    let (arguments, matches) = match console::parse_with::<Arguments>(help::arrange(Arguments::command())) {
+    let program = Arguments::command().mut_arg("verbose", |option| option.help(help::VERBOSE));
+    let arguments = match console::parse::<Arguments>(program, help::HELP) {
         Ok(parsed) => parsed,
         Err(code) => {
             if code != ExitCode::SUCCESS {
@@ -298,7 +299,7 @@ fn main() -> ExitCode {
         }
     };
     console::init(arguments.verbosity);
-    let detail = if matches.get_count("verbose") > 0 { Detail::Full } else { Detail::Brief };
+    let detail = if console::is_verbose() { Detail::Full } else { Detail::Brief };
     let junit = arguments.command.junit().map(Path::to_owned);
     let ready = ci::ensure_writable(junit.as_deref()).map_err(anyhow::Error::from);
     let code = ready.and_then(|()| execute(arguments.command, detail)).unwrap_or_else(|error| {

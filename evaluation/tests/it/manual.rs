@@ -12,6 +12,11 @@ fn the_page_of_commands_is_up_to_date() {
 }
 
 #[test]
+fn the_short_help_of_each_command_fits_a_screen_and_has_an_example() {
+    test_support::manual::short_helps(env!("CARGO_BIN_EXE_evaluation"));
+}
+
+#[test]
 fn the_page_of_checks_is_up_to_date() {
     let mut body =
         "[Evidence](../testing/evidence.md) lists the invariants, and what each check cannot find.\n\n\

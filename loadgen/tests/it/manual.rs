@@ -9,6 +9,11 @@ fn the_page_of_commands_is_up_to_date() {
 }
 
 #[test]
+fn the_short_help_of_each_command_fits_a_screen_and_has_an_example() {
+    test_support::manual::short_helps(env!("CARGO_BIN_EXE_loadgen"));
+}
+
+#[test]
 fn the_page_of_faults_is_up_to_date() {
     let mut body = "[Scenarios](scenarios.md#faults) describes their timing, targets and settings. Where only some\n\
                     drivers can inject a fault, the table lists them. `evaluation try` says what works on your machine.\n\n\

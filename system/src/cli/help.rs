@@ -1,7 +1,10 @@
 //! The help of the program. It lists the commands in groups, and has a separate page for the options that define how a
 //! cluster is reached.
 
+use std::ffi::OsString;
+
 use clap::{Args, Command, CommandFactory as _};
+use veil_env::help::Help;
 
 use super::{Cli, ClusterArgs, terminal::print::put_with};
 
@@ -22,10 +25,9 @@ const GROUPS: &[(&str, &[&str])] = &[
         "Sharing",
         &[
             "album", "grant", "revoke", "reopen", "request", "requests", "approve", "refuse", "answer",
-            "rules", "inbox", "queue",
+            "rules", "inbox", "queue", "group", "block", "unblock", "blocked", "online",
         ],
     ),
-    ("Other users", &["group", "block", "unblock", "blocked", "online"]),
     ("Peers", &["open", "peer", "send", "undelivered", "fetch", "library", "gallery", "keepers"]),
     (
         "Your account",
@@ -48,22 +50,17 @@ pub(super) struct ConnectionArgs {
 
 /// Prints the separate page with the options for connections.
 pub(super) fn connection() -> anyhow::Result<()> {
-    let mut program = arrange(Cli::command());
+    let mut program = program(&[]);
+    program.build();
     let page = program.find_subcommand_mut("connection").map(Command::render_long_help);
     let page = page.map_or(String::new(), |page| page.to_string());
     Ok(put_with(|out| std::io::Write::write_all(out, page.as_bytes()))?)
 }
 
-/// Arranges the help.
-pub(super) fn arrange(program: Command) -> Command {
-    let mut program = program.mut_subcommands(shorten);
-    // This adds the command `help`.
-    program.build();
-    let list = listing(&program);
-    let header = *program.get_styles().get_header();
-    program.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}{header}Options:{header:#}\n{{options}}{{after-help}}"
-    ))
+/// The command line, with the help that these arguments may ask for.
+pub(super) fn program(arguments: &[OsString]) -> Command {
+    let help = Help { groups: GROUPS, examples: include_str!("examples.txt") };
+    help.add_to(Cli::command().mut_subcommands(shorten), arguments)
 }
 
 /// Removes the options for connections from a command's help, and says where they are.
@@ -83,36 +80,13 @@ fn shorten(command: Command) -> Command {
     command.after_help("`veil help connection` lists the options for connecting to a cluster.")
 }
 
-/// The commands with their descriptions, in groups.
-fn listing(program: &Command) -> String {
-    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
-    let shown: Vec<&Command> = program.get_subcommands().filter(|command| !command.is_hide_set()).collect();
-    let width = shown.iter().map(|command| command.get_name().len()).max().unwrap_or(0);
-    let mut list = String::new();
-    for (heading, names) in GROUPS {
-        list += &format!("{header}{heading}:{header:#}\n");
-        let of_group =
-            names.iter().filter_map(|name| shown.iter().find(|command| command.get_name() == *name));
-        for command in of_group {
-            let name = command.get_name();
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            let aliases: Vec<&str> = command.get_visible_aliases().collect();
-            let aliases =
-                if aliases.is_empty() { String::new() } else { format!(" (or: {})", aliases.join(", ")) };
-            list += &format!("  {literal}{name:width$}{literal:#}  {about}{aliases}\n");
-        }
-        list.push('\n');
-    }
-    list
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn every_command_is_listed_once_and_every_group_names_commands() {
-        let mut program = arrange(Cli::command());
+        let mut program = program(&[]);
         let help = program.render_help().to_string();
         let listed = |name: &str| help.lines().filter(|line| line.starts_with(&format!("  {name} "))).count();
         for command in program.get_subcommands().filter(|command| !command.is_hide_set()) {
@@ -127,7 +101,8 @@ mod tests {
     #[test]
     fn options_of_connections_have_a_page_of_their_own() {
         let help = |name: &str| {
-            let mut program = arrange(Cli::command());
+            let mut program = program(&[]);
+            program.build();
             program.find_subcommand_mut(name).unwrap().render_long_help().to_string()
         };
         assert!(help("connection").contains("--fingerprint <HEX>"));
@@ -136,6 +111,6 @@ mod tests {
         assert!(grant.contains("--json"), "{grant}");
         // The removed options still work.
         let line = ["veil", "grant", "a", "b", "3", "--nodes", "127.0.0.1:1"];
-        arrange(Cli::command()).try_get_matches_from(line).unwrap();
+        program(&[]).try_get_matches_from(line).unwrap();
     }
 }

@@ -22,7 +22,7 @@ use std::{
 };
 
 use anyhow::Context;
-use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{Args, FromArgMatches as _, Parser, Subcommand};
 use tokio::time::Instant;
 use veil_env::{
     end_with_parent,
@@ -221,7 +221,8 @@ impl ClusterArgs {
 /// answer could not be printed; 2 for bad usage; 75 if its change waits for the cluster; 141 if the reader of the
 /// output stopped reading.
 pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode {
-    let matches = veil_env::arguments::parse(help::arrange(Cli::command()), arguments);
+    let arguments = Vec::from_iter(arguments);
+    let matches = veil_env::arguments::parse(help::program(&arguments), arguments);
     match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => run(cli),
         // Print the help that was requested, or the usage error.

@@ -13,8 +13,9 @@ use std::{
 
 pub use veil_env::stderr::{Held, hold};
 #[doc(inline)]
-pub use veil_env::stderr::{Verbosity, init, is_quiet};
+pub use veil_env::stderr::{Verbosity, init, is_quiet, is_verbose};
 use veil_env::{
+    help::Help,
     os_error::{plain, with_causes},
     stderr, stdout_was_closed,
 };
@@ -69,7 +70,15 @@ pub fn print(text: &str) -> Result<(), PrintError> {
     print_bytes(text.as_bytes())
 }
 
-/// The same for bytes that need not be UTF-8, such as a path.
+/// Like [`print`], but only with `--verbose`.
+///
+/// # Errors
+/// As for [`print`].
+pub fn print_detail(text: &str) -> Result<(), PrintError> {
+    if is_verbose() { print(text) } else { Ok(()) }
+}
+
+/// Like [`print`], for bytes that need not be UTF-8, such as a path.
 ///
 /// # Errors
 /// As for [`print`].
@@ -90,14 +99,10 @@ fn ensure_open() -> Result<(), PrintError> {
 ///
 /// # Errors
 /// The exit code if there is no command to run: 0 if help or version was printed, 2 otherwise.
-pub fn parse<T: clap::Parser>() -> Result<T, ExitCode> {
-    parse_with(T::command()).map(|(arguments, _)| arguments)
-}
-
-/// Like [`parse`], for a customised `command`. Also returns the raw matches.
-pub fn parse_with<T: clap::Parser>(command: clap::Command) -> Result<(T, clap::ArgMatches), ExitCode> {
-    let matches = veil_env::arguments::parse(command, std::env::args_os());
-    matches.and_then(|matches| Ok((T::from_arg_matches(&matches)?, matches))).map_err(|answer| {
+pub fn parse<T: clap::FromArgMatches>(program: clap::Command, help: Help) -> Result<T, ExitCode> {
+    let arguments = Vec::from_iter(std::env::args_os());
+    let matches = veil_env::arguments::parse(help.add_to(program, &arguments), arguments);
+    matches.and_then(|matches| T::from_arg_matches(&matches)).map_err(|answer| {
         let printed = answer.print().map_err(PrintError::from);
         if answer.exit_code() != 0 {
             return ExitCode::from(2);

@@ -10,6 +10,7 @@ pub mod disk;
 mod entropy;
 pub mod executor;
 pub mod files;
+pub mod help;
 pub mod network;
 pub mod os_error;
 pub mod priority;

@@ -48,15 +48,22 @@ pub struct Verbosity {
 }
 
 static QUIET: AtomicBool = AtomicBool::new(false);
+static VERBOSE: AtomicBool = AtomicBool::new(false);
 
 /// Whether only results and errors should be printed.
 pub fn is_quiet() -> bool {
     QUIET.load(Ordering::Relaxed)
 }
 
+/// Whether details should be printed.
+pub fn is_verbose() -> bool {
+    VERBOSE.load(Ordering::Relaxed)
+}
+
 /// Logs to standard error. `RUST_LOG` takes precedence over the options.
 pub fn init(verbosity: Verbosity) {
     QUIET.store(verbosity.quiet, Ordering::Relaxed);
+    VERBOSE.store(verbosity.verbose > 0, Ordering::Relaxed);
     let level = match (verbosity.quiet, verbosity.verbose) {
         (true, _) => "error",
         (false, 0) => "warn,openraft=error",

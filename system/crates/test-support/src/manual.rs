@@ -40,6 +40,28 @@ pub fn commands(program: &str) {
     generated(name, &format!("`{name}`"), "the program's `--help`", &reference(&helps));
 }
 
+/// Checks that `-h` of each command fits a screen, and shows an example that the program accepts.
+///
+/// # Panics
+/// If it does not.
+pub fn short_helps(program: &str) {
+    let name = Path::new(program).file_name().unwrap().to_str().unwrap();
+    for Help { command, .. } in read_helps(program, name).expect("the program prints its help") {
+        let output = Command::new(program).args(command.split(' ').skip(1)).arg("-h").output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert!(text.lines().count() < 24 && text.lines().all(|line| line.chars().count() <= 80), "{text}");
+        let examples =
+            text.lines().filter_map(|line| line.strip_prefix("  ").filter(|line| line.starts_with(&command)));
+        let examples = Vec::from_iter(examples);
+        assert!(!examples.is_empty(), "{text}");
+        for example in examples {
+            let words = shlex::split(example.split(" >").next().unwrap()).unwrap();
+            let output = Command::new(program).args(&words[1..]).arg("--help").output().unwrap();
+            assert!(output.status.success(), "{example}\n{}", String::from_utf8_lossy(&output.stderr));
+        }
+    }
+}
+
 /// The `--help` of one command.
 struct Help {
     /// With the program's name, such as `veil album grant`.

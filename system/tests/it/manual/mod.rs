@@ -20,6 +20,11 @@ fn the_page_of_commands_is_up_to_date() {
 }
 
 #[test]
+fn the_short_help_of_each_command_fits_a_screen_and_has_an_example() {
+    test_support::manual::short_helps(env!("CARGO_BIN_EXE_veil"));
+}
+
+#[test]
 #[cfg_attr(feature = "mutants", ignore = "this build has other defaults")]
 fn the_page_of_node_keys_is_up_to_date() {
     let config = NodeConfig::of(&Member { id: 1, client: String::new(), cluster: String::new() });
