@@ -8,13 +8,16 @@
 #     docker/kubernetes.sh down             remove it
 #
 # Needs root, Docker, containerd, etcd, a static busybox, iptables, iproute2 and openssl. KUBERNETES_TOOLS is a conda-forge
-# environment with kubernetes-server, kubernetes-node, kubernetes-client, cni-plugins and coredns.
+# environment with the programs of Kubernetes:
+#
+#     export KUBERNETES_TOOLS=$PWD/kubernetes
+#     micromamba create -p "$KUBERNETES_TOOLS" -c conda-forge kubernetes-{server,node,client} cni-plugins coredns
 set -euo pipefail
 
 state=/var/lib/veil-kubernetes
 nodes=(1 2)
 control=10.215.0.254
-export PATH="${KUBERNETES_TOOLS:?}/bin:$PATH" KUBECONFIG=$state/kubeconfig
+export PATH="${KUBERNETES_TOOLS:+$KUBERNETES_TOOLS/bin:}$PATH" KUBECONFIG=$state/kubeconfig
 
 # Runs a command in the network of node $1, or with 0 in that of the control plane. `ip netns exec` would hide the cgroups.
 at() {
@@ -186,7 +189,8 @@ down() {
 }
 
 case ${1:-} in
-    up | down | load) "$@" ;;
+    up) : "${KUBERNETES_TOOLS:?is not set; see docker/kubernetes.sh help}" && up ;;
+    down | load) "$@" ;;
     run) exec nsenter --net=/run/netns/veil-k0 "${@:2}" ;;
     *)
         sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
