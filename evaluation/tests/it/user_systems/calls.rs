@@ -136,7 +136,7 @@ fn a_right_answer_to_one_copy_does_not_hide_a_wrong_answer_to_the_other() {
 #[test]
 fn try_lists_the_calls_of_a_request_and_large_bodies_pass_unchanged() {
     let Some(project) = project() else { return };
-    let (code, printed) = project.output(&["try", "--set=vars.size=100000000"]);
+    let (code, printed) = project.output(&["try", "-v", "--set=vars.size=100000000"]);
     assert!(
         code == 0 && printed.contains(&format!("calls for order (PUT /orders/*):\n  {CALL}\n")),
         "{printed}"

@@ -76,7 +76,8 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
     );
 
     let address = format!("--set=node.address={}", server.url);
-    let (code, printed) = project.output(&["try", &set, &address, "--set=client.flows.broken.weight=0"]);
+    let (code, printed) =
+        project.output(&["try", "-v", &set, &address, "--set=client.flows.broken.weight=0"]);
     assert!(
         code == 0 && printed.contains("flow visit, step 3 of 3: away") && !printed.contains("hush"),
         "{printed}"
@@ -87,7 +88,7 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
 fn tried(client: &str) -> (i32, String, Vec<String>) {
     let server = Server::start(None);
     let (code, printed) =
-        project(&format!("node.address = '{}'\n[client]\n{client}", server.url)).output(&["try"]);
+        project(&format!("node.address = '{}'\n[client]\n{client}", server.url)).output(&["try", "-v"]);
     let seen = server.take().into_iter().map(|one| {
         let cookie = if one.headers().contains_key("cookie") { " with a cookie" } else { "" };
         format!("{}{cookie} {}", one.uri(), String::from_utf8_lossy(one.body())).trim().to_owned()

@@ -88,5 +88,5 @@ fn init_isolates_only_where_that_works_and_try_names_the_remedy() {
     assert_eq!(forbidden(&["init", "http-service", "plain"]).0, 0);
     assert!(!isolates("plain/scenario.toml"));
     let (code, printed) = forbidden(&["try", "plain"]);
-    assert!(code == 0 && printed.contains("can be injected here: kill"), "{printed}");
+    assert!(code == 0 && printed.contains("faults: kill"), "{printed}");
 }

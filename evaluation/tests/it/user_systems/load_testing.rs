@@ -321,6 +321,6 @@ fn the_example_logs_in_and_meets_its_limit_on_errors() {
         .run(&[&SHORT[..], &["--set", "pass.limits=['failed == 0']"]].concat())
         .exits(0)
         .shows("statuses.operation", "search");
-    let (code, printed) = project.output(&["try"]);
+    let (code, printed) = project.output(&["try", "-v"]);
     assert!(code == 0 && printed.contains("POST /orders") && !printed.contains("correct horse"), "{printed}");
 }

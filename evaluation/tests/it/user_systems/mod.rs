@@ -238,7 +238,7 @@ fn assert_passes_and_exports(models: &[&str]) {
     let Some(project) = Project::with(STORE) else { return };
     for model in models {
         let workload = format!("workload.name={model}");
-        let (code, printed) = project.output(&["try", "--set", &workload]);
+        let (code, printed) = project.output(&["try", "-v", "--set", &workload]);
         assert!(code == 0 && printed.contains("n1 → {\"id\":") && printed.contains("n1 ← "), "{printed}");
         let run = project.run(&["--set", &workload, "--duration", "2s", "--rate", "100"]);
         run.is_consistent(&format!("{model}: "));
@@ -315,7 +315,7 @@ fn an_element_that_one_node_lacks_is_lost_and_drawn() {
     assert!(fs::read_to_string(run.folder.join("report.html")).unwrap().contains("<title>lost: Adding"));
     let (code, printed) = project.output(&["try"]);
     assert!(code == 1 && printed.contains("read at n1: ok with []; expected ok with [1]"), "{printed}");
-    fs::remove_dir_all(printed.rsplit(" are in ").next().unwrap().trim()).unwrap();
+    fs::remove_dir_all(printed.rsplit(" are in ").next().unwrap().lines().next().unwrap()).unwrap();
 }
 
 #[test]

@@ -75,6 +75,40 @@ fn a_mail_that_was_never_sent_is_a_finding_and_a_cancelled_user_is_not() {
 }
 
 #[test]
+fn a_probe_that_changed_nothing_saves_the_next_its_steps_unless_the_form_works_only_once() {
+    let Some(project) = project("") else { return };
+    let options = ["--learn", "--time-limit=10m", "--only=reset_call", "--set=vars.bug=one-time-form"];
+    let (code, printed) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
+    assert!(project.path().join("refused").exists(), "{printed}");
+    assert!(
+        code == 1 && printed.contains("half done after reset_call at `n1 -> n2: POST /vouchers/*`"),
+        "{printed}"
+    );
+    assert!(printed.contains(" s: probing"), "{printed}");
+}
+
+#[test]
+fn try_ends_with_what_works_what_does_not_and_the_next_command() {
+    let Some(project) = project("") else { return };
+    let (code, printed) = project.output(&["try"]);
+    let calls = "  calls from n1 to n2: POST /vouchers/*, POST /mails\n";
+    assert!(
+        code == 0 && printed.contains("  requests: form, sign_up\n") && printed.contains(calls),
+        "{printed}"
+    );
+    assert!(printed.lines().count() < 24 && !printed.contains("POST /users/"), "{printed}");
+    assert!(printed.lines().last().unwrap().starts_with("next: `evaluation run"), "{printed}");
+
+    let (code, printed) = project.output(&["try", "--set=client.http.sign_up.expect=200"]);
+    assert!(
+        code == 1 && printed.contains("  requests: form\n") && printed.contains("POST /users/"),
+        "{printed}"
+    );
+    assert!(printed.lines().last().unwrap().starts_with("next: fix that"), "{printed}");
+    fs::remove_dir_all(printed.rsplit(" are in ").next().unwrap().lines().next().unwrap()).unwrap();
+}
+
+#[test]
 fn a_write_that_is_done_twice_can_be_accepted() {
     let Some(project) = project("") else { return };
     let finding = &hunt(&project, "new-key")["findings"][0];

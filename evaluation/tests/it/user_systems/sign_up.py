@@ -9,8 +9,10 @@ import sys
 import traceback
 import uuid
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 
 folder, bug = sys.argv[1:]
+forms = []
 db = sqlite3.connect(f"{folder}/app.db", isolation_level=None, timeout=20)
 db.executescript("""
     PRAGMA journal_mode = WAL;
@@ -28,11 +30,17 @@ def post(path):
 
 
 def sign_up(name):
+    if bug == "one-time-form":
+        if not forms:
+            Path(folder, "refused").touch()
+            return 403
+        forms.clear()
+        post("/checks")
     db.execute("INSERT INTO users (name, status) VALUES (?, 'pending')", [name])
     try:
         post(f"/vouchers/{name}")
     except OSError:
-        if bug == "crash":
+        if bug in ("crash", "one-time-form"):
             raise
         if bug == "no-mail":
             db.execute("UPDATE users SET status = 'cancelled' WHERE name = ?", [name])
@@ -50,6 +58,7 @@ def sign_up(name):
 
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
+        forms.append(self.path)
         self.send_response_only(200)
         self.end_headers()
 

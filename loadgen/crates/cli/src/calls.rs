@@ -1,10 +1,17 @@
 //! The list of calls that `try` prints. No I/O.
 
-use std::{collections::BTreeSet, fmt::Write as _, ops::Range};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    ops::Range,
+};
 
-use loadgen_calls::name::UNNAMED;
+use loadgen_calls::{Access, name::UNNAMED};
 use loadgen_record::calls::CallRecord;
 use loadgen_scenario::fault::CLIENTS;
+
+use crate::tried::Tried;
 
 /// How many lines each part has at most.
 const MAX_LINES: usize = 60;
@@ -43,12 +50,29 @@ pub(super) fn list(calls: &[CallRecord], sent: &[(&str, Range<f64>)]) -> String 
             &Vec::from_iter(background.into_iter().map(|(_, line)| line)),
         );
     }
-    let encrypted = calls.iter().filter(|call| call.caller != CLIENTS && call.name == UNNAMED[1]);
-    let links = BTreeSet::from_iter(encrypted.map(|call| format!("from {} to {}", call.caller, call.callee)));
-    if !links.is_empty() {
-        let _ = writeln!(text, "TLS hides the calls {}. {WITHOUT_TLS}", Vec::from_iter(links).join(", "));
-    }
     text
+}
+
+/// Names the calls on each link, those that change something first, and says what hides calls.
+pub(super) fn note(calls: &[CallRecord], tried: &mut Tried) {
+    let (mut links, mut encrypted) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+    for call in calls.iter().filter(|call| call.caller != CLIENTS) {
+        let link = format!("from {} to {}", call.caller, call.callee);
+        if call.name == UNNAMED[1] {
+            encrypted.insert(link);
+        } else {
+            links.entry(link).or_default().push(call);
+        }
+    }
+    for (link, mut calls) in links {
+        calls.sort_by_key(|call| Reverse(call.access.min(Access::Write)));
+        tried.add(&format!("calls {link}"), calls.iter().map(|call| &call.name));
+    }
+    if !encrypted.is_empty() {
+        tried
+            .does_not
+            .push(format!("TLS hides the calls {}. {WITHOUT_TLS}", Vec::from_iter(encrypted).join(", ")));
+    }
 }
 
 fn take_nested(outer: &CallRecord, depth: usize, others: &mut Vec<&CallRecord>, lines: &mut Vec<String>) {

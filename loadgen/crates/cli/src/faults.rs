@@ -9,12 +9,39 @@ use loadgen_scenario::{
     node::{Node, Source},
 };
 
-/// Prints which faults this machine can inject into these members, and why not the others.
+use crate::tried::Tried;
+
+/// Notes which faults this machine can inject into these members, and why not the others.
 ///
 /// # Errors
 /// If the nodes are to be isolated, and cannot be.
-pub(super) async fn print(options: &RunOptions, node: &Node, inventory: &Inventory) -> anyhow::Result<()> {
-    console::print(&list(inventory))?;
+pub(super) async fn note(
+    options: &RunOptions,
+    node: &Node,
+    inventory: &Inventory,
+    tried: &mut Tried,
+) -> anyhow::Result<()> {
+    let all = inventory.cluster().fault_types();
+    let of_all_services = |kind: &FaultKind| {
+        let each = inventory.members().iter().map(|info| inventory.obstacle(kind, info));
+        each.collect::<Option<Vec<_>>>().filter(|_| inventory.has_project())?.into_iter().next()
+    };
+    let (possible, refusals) =
+        sort(&all, |kind| inventory.common_obstacle(kind).or_else(|| of_all_services(kind)));
+    let names = Vec::from_iter(possible.iter().map(FaultKind::name));
+    tried.works.extend((!names.is_empty()).then(|| format!("faults: {}", names.join(", "))));
+    tried.does_not.extend(refusals);
+    // Services differ.
+    for info in inventory.members().iter().filter(|_| inventory.has_project()) {
+        let (own, refusals) = sort(&possible, |kind| inventory.obstacle(kind, info));
+        let own = Vec::from_iter(own.iter().map(FaultKind::name));
+        let own = if own.is_empty() { "none".to_owned() } else { own.join(", ") };
+        let refusals = String::from_iter(refusals.iter().map(|line| format!("  {line}\n")));
+        console::print_detail(&format!(
+            "faults that can be injected into {}: {own}\n{refusals}",
+            info.label
+        ))?;
+    }
     if node.source != Source::Commands || node.is_running() {
         return Ok(());
     }
@@ -26,37 +53,26 @@ pub(super) async fn print(options: &RunOptions, node: &Node, inventory: &Invento
         Ok(()) => "with node.network = \"isolated\", which works here, they affect all traffic".to_owned(),
         Err(why) => why.to_string(),
     };
-    Ok(console::print(&format!("  network faults only affect TCP through the link proxy; {remedy}\n"))?)
+    tried.does_not.push(format!("network faults only affect TCP through the link proxy; {remedy}"));
+    Ok(())
 }
 
-/// The faults that can be injected, and a line for each reason why others cannot. Services differ, so each is listed.
-fn list(inventory: &Inventory) -> String {
-    let all = inventory.cluster().fault_types();
-    let common = |kind: &FaultKind| inventory.common_obstacle(kind);
-    if !inventory.has_project() {
-        return lines("faults that can be injected here", &all, common);
-    }
-    let (possible, impossible): (Vec<_>, Vec<_>) = all.into_iter().partition(|kind| common(kind).is_none());
-    let members = inventory.members().iter().map(|info| {
-        let heading = format!("faults that can be injected into {}", info.label);
-        lines(&heading, &possible, |kind| inventory.obstacle(kind, info))
-    });
-    members.chain([lines("other faults", &impossible, common)]).collect()
-}
-
-fn lines(heading: &str, kinds: &[FaultKind], obstacle: impl Fn(&FaultKind) -> Option<Obstacle>) -> String {
-    let mut groups: Vec<(Option<Obstacle>, Vec<&str>)> = vec![(None, Vec::new())];
+/// The faults that can be injected, and a line for each reason why others cannot.
+fn sort(
+    kinds: &[FaultKind],
+    obstacle: impl Fn(&FaultKind) -> Option<Obstacle>,
+) -> (Vec<FaultKind>, Vec<String>) {
+    let (mut possible, mut groups) = (Vec::new(), Vec::<(Obstacle, Vec<&str>)>::new());
     for kind in kinds {
-        let obstacle = obstacle(kind);
+        let Some(obstacle) = obstacle(kind) else {
+            possible.push(kind.clone());
+            continue;
+        };
         match groups.iter_mut().find(|(known, _)| *known == obstacle) {
             Some((_, names)) => names.push(kind.name()),
             None => groups.push((obstacle, vec![kind.name()])),
         }
     }
-    let line = |(obstacle, names): (Option<Obstacle>, Vec<&str>)| match obstacle {
-        None if names.is_empty() => format!("{heading}: none\n"),
-        None => format!("{heading}: {}\n", names.join(", ")),
-        Some(why) => format!("  cannot inject {}: {why}\n", names.join(", ")),
-    };
-    groups.into_iter().map(line).collect()
+    let line = |(why, names): (Obstacle, Vec<&str>)| format!("cannot inject {}: {why}", names.join(", "));
+    (possible, groups.into_iter().map(line).collect())
 }

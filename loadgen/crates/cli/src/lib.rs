@@ -17,6 +17,7 @@ mod shell;
 mod summary;
 mod supervisor;
 pub mod trial;
+mod tried;
 mod trust;
 mod values;
 mod workflow;

@@ -1,8 +1,11 @@
 //! Sends the named requests and flows of `try` step by step, and compares them with their recording if there is one.
 
-use std::{cell::RefCell, collections::BTreeMap, ops::Range, path::Path};
+use std::{collections::BTreeMap, path::Path};
 
-use crate::recording::{Reference, Replay};
+use crate::{
+    recording::{Reference, Replay},
+    tried::Sent,
+};
 use anyhow::Context as _;
 use loadgen_client::{Answered, Op, Turn};
 use loadgen_cluster::requests::Exchanged;
@@ -56,21 +59,6 @@ impl Comparison {
     }
 }
 
-/// When each request was under way, in seconds since the start.
-pub(super) struct Sent {
-    pub(super) start: Instant,
-    pub(super) requests: RefCell<Vec<(&'static str, Range<f64>)>>,
-}
-
-impl Sent {
-    pub(super) async fn note(&self, name: &'static str, request: impl Future<Output = Answered>) -> Answered {
-        let from_s = self.start.elapsed().as_secs_f64();
-        let answered = request.await;
-        self.requests.borrow_mut().push((name, from_s..self.start.elapsed().as_secs_f64()));
-        answered
-    }
-}
-
 /// Plays a scenario at one node.
 pub(super) struct Player<'a> {
     pub(super) dry_run: &'a DryRun,
@@ -101,7 +89,7 @@ impl Player<'_> {
             (user.turn, user.label) = (turn, label(format!("user {}: ", client + 1)));
             self.take_exchanged();
             if let Some(answered) = dry_run.client().log_in_as(turn, node).await {
-                show((node, &answered));
+                sent.show((node, &answered));
                 self.compare_login(&mut user, &self.take_exchanged())?;
                 self.check(&Op::plain("the login"), &answered)?;
             }
@@ -114,7 +102,7 @@ impl Player<'_> {
                         self.play_flow(&mut user, flow, Op { value: json!(number), ..op }).await?;
                     } else if (client, round) == (0, 0) {
                         let answered = sent.note(f, dry_run.ask(&op)).await;
-                        show((node, &answered));
+                        sent.show((node, &answered));
                         self.check(&op, &answered)?;
                     }
                     number += 1;
@@ -139,11 +127,13 @@ impl Player<'_> {
             op.f = flow.steps[step.index].request;
             match step.is_repeated {
                 true => sleep(step.pause[1]).await,
-                false => console::print(&format!("{}{}\n", user.label, title(name, flow, step.index)))?,
+                false => {
+                    console::print_detail(&format!("{}{}\n", user.label, title(name, flow, step.index)))?
+                }
             }
             let deadline = Instant::now() + self.system.client.timeouts.setup;
             let answered = self.sent.note(op.f, run.send(user.turn, deadline, || Some(began))).await;
-            show((self.dry_run.node(), &answered));
+            self.sent.show((self.dry_run.node(), &answered));
             next = run.next_step();
             // The user may have logged in again on the way.
             let mut exchanged = self.take_exchanged();
@@ -199,13 +189,4 @@ impl Player<'_> {
 
 fn title(name: &str, flow: &Flow, index: usize) -> String {
     format!("flow {name}, step {} of {}: {}", index + 1, flow.steps.len(), flow.steps[index].request)
-}
-
-pub(super) fn show((node, answered): (usize, &Answered)) {
-    for line in &answered.transcript {
-        let line: String =
-            line.chars().map(|c| if veil_types::is_unprintable(c) { ' ' } else { c }).collect();
-        // A closed output is reported with the result.
-        let _ = console::print(&format!("n{} {}\n", node + 1, line.trim_end()));
-    }
 }

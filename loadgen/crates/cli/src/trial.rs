@@ -1,6 +1,6 @@
 //! `try`: starts the nodes of the user's system, performs each operation once, and says what is wrong.
 
-use std::{cell::RefCell, path::PathBuf, process::ExitCode, time::Duration};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
 use loadgen_client::{Op, shown};
@@ -17,7 +17,8 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    play::{Comparison, Player, Sent, show},
+    play::{Comparison, Player},
+    tried::{Sent, Tried},
     values::{parse_set, set},
 };
 
@@ -72,32 +73,36 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("cannot find this executable")?;
     let mut options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
     let redaction = Redaction::new(&options.scenario, folder.path())?;
-    let tried = super::runtime()?.block_on(async {
+    let mut tried = Tried::default();
+    let result = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let inventory = loadgen_run::on_this_machine(&options.scenario.cluster, &options.program).await;
         if !inventory.has_project() {
-            super::faults::print(&options, &system.node, &inventory).await?;
+            super::faults::note(&options, &system.node, &inventory, &mut tried).await?;
         }
         if inventory.can_observe_calls() {
             let changes = [vec![set("node.observe_calls", "true")], changes].concat();
             options.scenario = text.scenario(&changes)?.settle()?;
         }
         anyhow::Ok(tokio::select! {
-            tried = perform(&options, &system, comparison.as_ref(), inventory, &redaction) => Some(tried),
+            result = perform(&options, &system, comparison.as_ref(), inventory, &redaction, &mut tried) => Some(result),
             _ = stops.next() => None,
         })
     })?;
-    match tried {
-        None => Ok(ExitCode::from(3)),
-        Some(Ok(())) => {
+    let Some(result) = result else { return Ok(ExitCode::from(3)) };
+    console::print(&redaction.text(&tried.summary()))?;
+    let hint = if console::is_verbose() { "" } else { "; -v shows each request, response and call" };
+    match result {
+        Ok(()) => {
             let how = if comparison.is_some() { ", like the recorded one" } else { "" };
             console::print(&format!(
-                "ok: every operation got the expected response{how}; next: `evaluation run {0}` or `evaluation hunt {0}`\n",
+                "ok: every operation got the expected response{how}{hint}\nnext: `evaluation run {0}` or `evaluation hunt {0}`\n",
                 file.display()
             ))?;
             Ok(ExitCode::SUCCESS)
         }
-        Some(Err(error)) => {
+        Err(error) => {
+            console::print(&tried.failure)?;
             // It may quote a server.
             console::error(
                 redaction
@@ -111,6 +116,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
                     folder.keep().display()
                 ));
             }
+            console::remark(format_args!("next: fix that, and repeat this command{hint}"));
             Ok(ExitCode::FAILURE)
         }
     }
@@ -122,18 +128,17 @@ async fn perform(
     comparison: Option<&Comparison>,
     inventory: Inventory,
     redaction: &Redaction,
+    tried: &mut Tried,
 ) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
     let dry_run = DryRun::start(options, system).await?;
-    let sent = Sent { start: dry_run.start, requests: RefCell::default() };
+    let (sent, members) = (Sent::new(dry_run.start), dry_run.cluster.members());
+    tried.add("nodes", members.iter().map(|member| format!("n{} is ready at {}", member.id, member.client)));
     let performed = async {
-        for member in dry_run.cluster.members() {
-            console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
-        }
-        dry_run.set_up(&mut show).await?;
+        dry_run.set_up(&mut |answered| sent.show(answered)).await?;
         if inventory.has_project() {
             let inventory = loadgen_run::with_services(inventory, &*dry_run.cluster).await?;
-            super::faults::print(options, &system.node, &inventory).await?;
+            super::faults::note(options, &system.node, &inventory, tried).await?;
         }
         let node = dry_run.node();
         if let Some(named) = &system.client.named {
@@ -169,7 +174,7 @@ async fn perform(
                 sleep(DELIVERY_TIMEOUT / 50).await;
                 answered = dry_run.ask(&op).await;
             }
-            show((node, &answered));
+            sent.show((node, &answered));
             dry_run.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
             // What follows an operation that the mix leaves out depends on it.
             let is_right = has_skipped
@@ -202,23 +207,31 @@ async fn perform(
         Ok(())
     };
     let (performed, calls) = dry_run.observe(performed).await?;
+    sent.add_to(tried, performed.is_err());
     if let Some(calls) = calls {
-        console::print(&redaction.text(&super::calls::list(&calls, &sent.requests.borrow())))?;
+        console::print_detail(&redaction.text(&super::calls::list(&calls, &sent.requests.borrow())))?;
+        super::calls::note(&calls, tried);
     }
     if performed.is_ok() {
         dry_run.try_rules().await;
     }
     let properties = dry_run.end().await;
     performed?;
-    show_properties(&properties?)
+    show_properties(&properties?, tried)
 }
 
 /// Lists what became of the user's rules. The error is the first that is violated or undecided.
-fn show_properties(properties: &[Property]) -> anyhow::Result<()> {
+fn show_properties(properties: &[Property], tried: &mut Tried) -> anyhow::Result<()> {
     for property in properties.iter().filter(|one| one.passes > 0 || one.detail.is_some()) {
         let title = property.title().replace(veil_types::is_unprintable, " ");
-        console::print(&format!("{title}: {}\n", property.status().label()))?;
+        let line = format!("{title}: {}", property.status().label());
+        console::print_detail(&format!("{line}\n"))?;
+        tried.does_not.extend(property.detail.is_some().then_some(line));
     }
+    tried.add(
+        "rules",
+        properties.iter().filter(|one| one.passes > 0 && one.detail.is_none()).map(Property::title),
+    );
     match properties.iter().find_map(|one| Some((one, one.detail.as_ref()?))) {
         Some((one, detail)) => anyhow::bail!("{} {:?}: {detail}", one.source.name(), one.name),
         None => Ok(()),

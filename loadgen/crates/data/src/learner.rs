@@ -171,7 +171,7 @@ impl Learner {
         rules.truncate(MAX_RULES);
         let labels = Vec::from_iter(databases.iter().map(|one| &*one.label)).join(" or ");
         let nothing = self.nothing(&match rows {
-            0 => format!("the load wrote nothing to {labels}; add a request that creates something, and see with `evaluation try` that it works"),
+            0 => format!("the load wrote nothing to {labels}; add a request that creates something, and see with `evaluation try -v` that it works"),
             _ => format!(
                 "no rule follows from the {} that the load wrote; each needs {MIN_ROWS} new rows, so raise --duration, or add a request \
                  that creates something with {{{{ value }}}} in it",
@@ -218,7 +218,7 @@ impl Learner {
                     "{request} was only sent {ok} times, which is too few for a rule; raise --duration"
                 )),
                 _ => self.notes.push(format!(
-                    "{request} succeeded only {ok} of {} times; `evaluation try` shows its response",
+                    "{request} succeeded only {ok} of {} times; `evaluation try -v` shows its response",
                     ok + failed
                 )),
             }

@@ -97,7 +97,7 @@ pub(crate) async fn aim_chaos(scenario: &mut Scenario, program: &Path) -> Result
     }
     if let dropped @ 1.. = scenario.faults.len() - aimed.len() {
         loadgen_console::aside(format_args!(
-            "warning: chaos leaves out {dropped} of its faults, which can hit no member; `evaluation try` says why"
+            "warning: chaos leaves out {dropped} of its faults, which can hit no member; `evaluation try -v` says why"
         ));
     }
     scenario.faults = aimed;

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::{
     RunError, RunOptions,
     calls::Calls,
+    progress::Step,
     system::{
         SystemUnderTest as _,
         user_system::{self, StartedUserSystem},
@@ -39,6 +40,7 @@ pub struct DryRun {
 impl DryRun {
     /// Starts the nodes, with their files in the output folder.
     pub async fn start(options: &RunOptions, described: &UserSystem) -> Result<Self, RunError> {
+        let _step = Step::begin("starting the system");
         let system = user_system::start(options, described, &options.out).await?;
         let cluster =
             system.nodes().cluster.clone().ok_or_else(|| DriverError::new("no node was started"))?;

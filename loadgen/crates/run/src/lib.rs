@@ -56,6 +56,7 @@ use loadgen_scenario::{Origin, Scenario, ScenarioChange};
 pub use machine::describe as describe_machine;
 pub use options::RunOptions;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
+pub use progress::Step;
 pub use redaction::Redaction;
 use tokio::sync::watch;
 pub use watching::WatchOptions;

@@ -72,6 +72,11 @@ impl Progress {
     pub fn remark(&self, line: &str) {
         self.spinner.suspend(|| console::remark(line));
     }
+
+    /// The same, even with `--quiet`.
+    pub fn aside(&self, line: &str) {
+        self.spinner.suspend(|| console::aside(line));
+    }
 }
 
 impl Drop for Progress {

@@ -5,11 +5,10 @@ use std::{
     time::Duration,
 };
 
-use crate::batch::{Progress, parse_limit};
+use crate::batch::parse_limit;
 use clap::Args;
 use loadgen_cli::RunArgs;
 use loadgen_console as console;
-use loadgen_run::live::DisplayMode;
 use loadgen_scenario::{Edit, Implied, Metric, Scenario, ScenarioChange, client::Driving};
 
 use crate::hunt::{
@@ -82,14 +81,6 @@ impl CommonArgs {
             ));
         }
         Ok(())
-    }
-
-    pub(crate) fn progress(&self) -> Progress {
-        let period = Duration::from_secs(10);
-        match self.run.watch.clone().options().shown {
-            DisplayMode::Live => Progress::begin(period),
-            DisplayMode::Lines | DisplayMode::Not => Progress::in_lines(period),
-        }
     }
 }
 

@@ -30,7 +30,7 @@ use loadgen_console::signals::Stops;
 use loadgen_judge::control;
 use loadgen_record::{properties::Property, read::RunDirectory};
 use loadgen_run::{
-    Retention, RunOptions,
+    Retention, RunOptions, Step,
     atomicity::{self, Order},
     live::DisplayMode,
     search::{Learned, Search, Status, Terms},
@@ -104,8 +104,10 @@ pub struct AttemptArgs {
 pub(crate) enum Message {
     /// A warning for the user.
     Notice(String),
-    /// What the probes are doing.
+    /// What the probes have come to.
     Progress(String),
+    /// The step that the run is in now, if any.
+    Step(Option<String>),
     /// The system works. The answer is a line with the next trial as a scenario, or `null`, and the present [`Terms`].
     Steady(Box<Status>),
     /// The first fault of that trial has been injected.
@@ -316,6 +318,10 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     let listener = Arc::downgrade(&parent);
     loadgen_console::listen(Box::new(move |line| {
         _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)));
+    }));
+    let listener = Arc::downgrade(&parent);
+    Step::listen(Box::new(move |step| {
+        _ = listener.upgrade().map(|parent| parent.send(&Message::Step(step)))
     }));
     if let Some(order) = &args.probes {
         return make_probes(usual, order, &parent).map_err(|error| HuntError::Run(error.into()));

@@ -53,6 +53,8 @@ pub(crate) struct Known {
     pub(crate) cause: Option<Rc<Cause>>,
     /// How often in a row a fault has waited for the call in vain.
     pub(crate) misses: u32,
+    /// Whether it has come since the first fault of a run. Otherwise it may only fill a cache at the start.
+    has_recurred: bool,
     /// Whether it is a message that gets no reply, or a delivery.
     pub(crate) is_one_way: bool,
     /// How often it has come with its cause, per second and fault.
@@ -65,6 +67,14 @@ pub(crate) struct Known {
     without_errors: u64,
     is_regular: bool,
     is_merged: bool,
+}
+
+impl Known {
+    /// Whether it is a write that comes without a fault, unless it has turned out not to come any more.
+    pub(crate) fn may_be_required(&self) -> bool {
+        let most_misses = if self.has_recurred { MAX_MISSES } else { 1 };
+        self.access >= Access::Write && self.is_regular && self.misses < most_misses
+    }
 }
 
 /// The points at which a fault can hit a call between members.
@@ -141,6 +151,7 @@ impl CallPoints {
                 (known.cause, known.yield_of_cause) = (Some(cause), rate);
             }
         }
+        known.has_recurred |= has_come && causes.trial.faults > 0;
         known.is_merged |= row.merged;
         (known.protocol, known.is_one_way) = (row.protocol, row.only.is_some());
         known.access =
@@ -250,7 +261,7 @@ pub(crate) struct CallCoverage(BTreeMap<CallPoint, PointCoverage>);
 #[derive(Debug, Default)]
 struct PointCoverage {
     access: Access,
-    /// Whether it is a write that comes without a fault, and that the hunt may break.
+    /// Whether it is a write that keeps coming without a fault, and that the hunt may break.
     is_required: bool,
     /// How often each type of fault took effect there.
     faults: BTreeMap<&'static str, u64>,
@@ -265,8 +276,7 @@ impl CallCoverage {
     ) {
         let kept = own.map(|(point, known)| {
             let earlier = self.0.remove(point).unwrap_or_default();
-            let is_required =
-                may_break && known.access >= Access::Write && known.is_regular && known.misses < MAX_MISSES;
+            let is_required = may_break && known.has_recurred && known.may_be_required();
             (point.clone(), PointCoverage { access: known.access, is_required, ..earlier })
         });
         self.0 = kept.collect();

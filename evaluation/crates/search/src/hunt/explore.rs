@@ -45,6 +45,8 @@ struct Hunt<'a> {
     began: Instant,
     /// What it is doing, in words, and since when.
     activity: (String, Instant),
+    /// The step of that activity which a run has last reported.
+    step: Option<String>,
     /// When a run last began or reached a step. A watch has many steps, and one activity.
     last_step: Instant,
     /// How many runs in a row could not be made.
@@ -62,12 +64,13 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, probed: Summary, poo
     let (jobs, page) = (Jobs::new(args.common.jobs, base), page::path(&args.common.run, base.seed));
     let inventory = loadgen_run::on_this_machine(&base.cluster, &std::env::current_exe()?).await;
     let mut search = Search::new(request, args.faults.clone(), inventory)?;
+    search.planner.known.probed.extend(probed.probes.iter().flat_map(|one| one.reset_calls.clone()));
     (search.summary.probes, search.summary.findings.all) = (probed.probes, probed.findings.all);
     search.summary.page = args.keep_going.then_some(page);
     pool.tolerated.replace(search.summary.findings.tolerated());
     pool.tolerated_after.replace(search.summary.findings.tolerated_after());
     console::remark("starting the system");
-    let (progress, activity) = (args.common.progress(), (String::new(), began));
+    let (progress, activity) = (pool.progress(), (String::new(), began));
     let hunt = RefCell::new(Hunt {
         args,
         pool,
@@ -76,6 +79,7 @@ pub(crate) async fn hunt(args: &HuntArgs, request: Request, probed: Summary, poo
         progress,
         began,
         activity,
+        step: None,
         last_step: began,
         errors: 0,
         fatal: None,
@@ -150,6 +154,10 @@ impl Chooser for Trials<'_, '_> {
         self.hunt.borrow_mut().show(self.planned.take());
     }
 
+    fn hear_step(&mut self, step: Option<String>) {
+        self.hunt.borrow_mut().step = step;
+    }
+
     fn hear_control(&mut self, finding: Option<String>) {
         let mut hunt = self.hunt.borrow_mut();
         if let Some(text) = finding {
@@ -184,8 +192,10 @@ impl Hunt<'_> {
         let (limit, (activity, since)) = (self.args.time_limit, &self.activity);
         // A spinner has one line, and a log has room for the whole call.
         let width = if std::io::stderr().is_terminal() { 60 } else { 400 };
+        let step = self.step.iter().find(|step| !activity.contains(&**step));
+        let step = step.map(|step| format!("; {}", escape::line(step))).unwrap_or_default();
         self.progress.show(format!(
-            "{} of {} s: {trials}, {found}; {} ({} s)",
+            "{} of {} s: {trials}, {found}; {} ({} s){step}",
             (limit - self.search.left()).as_secs(),
             limit.as_secs(),
             escape::short_line(activity, width),

@@ -180,7 +180,7 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     let seconds = first.load.length().as_secs();
     console::remark(format_args!("learning from a load of {seconds} s without faults"));
     pool.learns.set(true);
-    let run = pool.run(&first, false, None).await;
+    let run = pool.run_phase(&first, "learning rules").await;
     pool.learns.set(false);
     let Some(mut run) = run? else { return Ok(None) };
     warn(&run.outcome, NO_FAULT);
@@ -198,7 +198,7 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     console::remark(format_args!("confirming {} on a fresh copy", counted(proposed as u64, "rule")));
     let plain = rules.add_to(&without_faults(base, has_duration, 1)?)?;
     let restarting = with_restart(&plain, &programs);
-    let Some(second) = pool.run(&restarting, false, None).await? else { return Ok(None) };
+    let Some(second) = pool.run_phase(&restarting, "confirming the rules").await? else { return Ok(None) };
     run = second;
     warn(
         &run.outcome,
@@ -214,7 +214,7 @@ pub(crate) async fn from_two_runs(base: &Scenario, has_duration: bool, pool: &Po
     );
     if !open.is_empty() && !restarting.faults.is_empty() {
         console::remark(format_args!("confirming {} without a restart", counted(open.len() as u64, "rule")));
-        let Some(third) = pool.run(&plain, false, None).await? else { return Ok(None) };
+        let Some(third) = pool.run_phase(&plain, "confirming the rules").await? else { return Ok(None) };
         run = third;
         held.extend(open.into_iter().filter(|rule| result(&run.outcome, rule) == Status::Pass));
     }

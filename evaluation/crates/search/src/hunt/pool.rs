@@ -9,13 +9,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{batch::Runs, child};
+use crate::{
+    batch::{Progress, Runs},
+    child,
+};
 use evaluation_report::Folder;
 use loadgen_cli::RunArgs;
 use loadgen_console::signals::Stops;
-use loadgen_record::file;
+use loadgen_record::{file, read::escape};
 use loadgen_run::{
     atomicity::Order,
+    live::DisplayMode,
     search::{Status, Terms},
 };
 use loadgen_scenario::Scenario;
@@ -23,6 +27,7 @@ use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::UnixStream,
     sync::watch,
+    time::timeout,
 };
 
 use crate::hunt::{
@@ -37,6 +42,10 @@ pub(crate) const STOPPED: &str = "stopped by the user";
 const MAX_UNUSABLE: usize = 3;
 /// How many distinct warnings of the runs are shown.
 const MAX_NOTICES: usize = 100;
+
+/// How often the progress of a run is shown anew, and how often in a log.
+const REFRESH: Duration = Duration::from_secs(1);
+const LOG_PERIOD: Duration = Duration::from_secs(10);
 
 /// A run that was judged. Dropping it removes its directory.
 pub(crate) struct Judged {
@@ -105,6 +114,9 @@ pub(crate) trait Chooser {
     /// Its first fault has been injected.
     fn hear_injected(&mut self);
 
+    /// The run is in another step, or in none.
+    fn hear_step(&mut self, step: Option<String>);
+
     /// The run is over, and its control begins, because of this finding or else of exits.
     fn hear_control(&mut self, finding: Option<String>);
 
@@ -120,6 +132,7 @@ pub(crate) struct Pool {
     out: PathBuf,
     name: String,
     keep_data: bool,
+    shown: DisplayMode,
     /// Whether runs leave out `node.prepare`, which may replace a program that other runs use.
     pub(crate) is_prepared: Cell<bool>,
     /// Whether runs learn rules for data.
@@ -154,6 +167,7 @@ impl Pool {
             out: out.to_owned(),
             name: args.name(),
             keep_data: args.keep_data,
+            shown: args.watch.clone().options().shown,
             known: RefCell::default(),
             tolerated: RefCell::default(),
             tolerated_after: RefCell::default(),
@@ -186,6 +200,13 @@ impl Pool {
         })
     }
 
+    pub(crate) fn progress(&self) -> Progress {
+        match self.shown {
+            DisplayMode::Live => Progress::begin(LOG_PERIOD),
+            DisplayMode::Lines | DisplayMode::Not => Progress::in_lines(LOG_PERIOD),
+        }
+    }
+
     /// Ends the runs in progress.
     pub(crate) fn cancel(&self) {
         self.cancelled.send_replace(true);
@@ -205,11 +226,24 @@ impl Pool {
     }
 
     /// Answers the messages of a run. Its exit tells why they have ended, so this never completes.
-    async fn serve<T>(&self, socket: UnixStream, mut chooser: Option<&mut dyn Chooser>) -> T {
-        let mut lines = BufReader::new(socket).lines();
-        while let Some(message) =
-            lines.next_line().await.ok().flatten().and_then(|line| serde_json::from_str(&line).ok())
-        {
+    async fn serve<T>(
+        &self,
+        socket: UnixStream,
+        mut chooser: Option<&mut dyn Chooser>,
+        phase: Option<&str>,
+    ) -> T {
+        let (mut lines, began) = (BufReader::new(socket).lines(), Instant::now());
+        let (mut progress, mut step) =
+            (phase.map_or_else(|| Progress::in_lines(Duration::MAX), |_| self.progress()), None::<String>);
+        loop {
+            let (phase, seconds) = (phase.unwrap_or_default(), began.elapsed().as_secs());
+            let doing =
+                step.as_ref().map(|step| format!("; {}", escape::short_line(step, 60))).unwrap_or_default();
+            progress.show(format!("{seconds} s: {phase}{doing}"));
+            let Ok(line) = timeout(REFRESH, lines.next_line()).await else { continue };
+            let Some(message) = line.ok().flatten().and_then(|line| serde_json::from_str(&line).ok()) else {
+                break;
+            };
             match message {
                 Message::Notice(line) => {
                     let mut notices = self.notices.borrow_mut();
@@ -217,10 +251,14 @@ impl Pool {
                         && notices.len() < MAX_NOTICES
                         && notices.insert(line.clone())
                     {
-                        loadgen_console::aside(loadgen_record::read::escape::lines(&line));
+                        progress.aside(&escape::lines(&line));
                     }
                 }
-                Message::Progress(line) => loadgen_console::remark(loadgen_record::read::escape::line(&line)),
+                Message::Progress(line) => progress.remark(&escape::line(&line)),
+                Message::Step(new) => {
+                    chooser.iter_mut().for_each(|chooser| chooser.hear_step(new.clone()));
+                    step = new;
+                }
                 Message::Injected => chooser.iter_mut().for_each(|chooser| chooser.hear_injected()),
                 Message::Control(finding) => {
                     chooser.iter_mut().for_each(|chooser| chooser.hear_control(finding.clone()));
@@ -235,7 +273,7 @@ impl Pool {
                 }
             }
         }
-        drop(lines);
+        drop((lines, progress));
         std::future::pending().await
     }
 
@@ -245,6 +283,21 @@ impl Pool {
         scenario: &Scenario,
         has_raised_rate: bool,
         chooser: Option<&mut dyn Chooser>,
+    ) -> Result<Option<Judged>> {
+        self.make(scenario, has_raised_rate, chooser, None).await
+    }
+
+    /// Makes the only run of a phase, and shows its progress.
+    pub(crate) async fn run_phase(&self, scenario: &Scenario, phase: &str) -> Result<Option<Judged>> {
+        self.make(scenario, false, None, Some(phase)).await
+    }
+
+    async fn make(
+        &self,
+        scenario: &Scenario,
+        has_raised_rate: bool,
+        chooser: Option<&mut dyn Chooser>,
+        phase: Option<&str>,
     ) -> Result<Option<Judged>> {
         let scratch = Scratch::new(&self.out).map_err(at(&self.out))?;
         let file = scratch.path().join(format!("{}.toml", self.name));
@@ -277,7 +330,7 @@ impl Pool {
         command.process_group(0);
         let exited = tokio::select! {
             exited = child::run_with_input(command, OwnedFd::from(far).into(), self.cancelled()) => exited?,
-            never = self.serve(near, chooser) => never,
+            never = self.serve(near, chooser, phase) => never,
         };
         let Some(exited) = exited else {
             return Ok(None);

@@ -55,7 +55,7 @@ pub(crate) async fn make(args: &RunArgs, base: &Scenario, order: &Order, pool: &
         if is_timing { "time" } else { "probe" }
     ));
     pool.probes.replace(Some(order.clone()));
-    let run = pool.run(&scenario, false, None).await;
+    let run = pool.run_phase(&scenario, if is_timing { "timing the requests" } else { "probing" }).await;
     pool.probes.take();
     let mut summary = Summary::default();
     let Some((mut probed, run)) = run?.and_then(|mut run| Some((run.outcome.probed.take()?, run))) else {

@@ -181,7 +181,7 @@ impl Replay {
         pool: &Pool,
     ) -> Result<()> {
         let mut jobs = Jobs::new(args.common.jobs, scenario);
-        let mut progress = args.common.progress();
+        let mut progress = pool.progress();
         let wanted = self.finding.as_ref().map(|finding| finding.signature.clone());
         // An earlier fault may violate another rule for data.
         let mut rules = scenario.cluster.data_rules().iter();

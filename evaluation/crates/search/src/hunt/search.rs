@@ -101,6 +101,7 @@ impl Search {
             kinds: Vec::new(),
             message_kinds: Vec::new(),
             calls: CallPoints::default(),
+            probed: BTreeSet::new(),
             elections_s: Vec::new(),
         };
         let mut search = Self {

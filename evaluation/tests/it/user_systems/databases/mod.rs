@@ -94,7 +94,7 @@ fn assert_passes(mut project: Project, scenario: &str) {
 fn applicable_faults(project: &Project, scenario: &str) -> Vec<String> {
     let (code, printed) = project.output(&["try", scenario]);
     assert_eq!(code, 0, "{printed}");
-    let list = printed.lines().find_map(|line| line.strip_prefix("faults that can be injected here: "));
+    let list = printed.lines().find_map(|line| line.strip_prefix("  faults: "));
     let kinds = list.expect(&printed).split(", ");
     kinds.filter(|kind| !kind.ends_with("_call") && *kind != "duplicate_request").map(str::to_owned).collect()
 }

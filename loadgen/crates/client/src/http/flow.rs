@@ -14,6 +14,7 @@ use super::{Http, page};
 use crate::{Answered, Op, Turn};
 
 /// A flow in progress. Call [`next_step`](Self::next_step) and [`send`](Self::send) in turn.
+#[derive(Clone)]
 pub struct FlowRun<'a> {
     http: &'a Arc<Http>,
     flow: &'a Flow,

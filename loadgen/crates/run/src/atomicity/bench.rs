@@ -16,9 +16,9 @@ use super::{
     ProbeError,
     probe::{Deliveries, Fault, Probe},
     reply::Reply,
-    sender::{Sender, Target},
+    sender::{Ready, Sender, Target},
 };
-use crate::{DryRun, calls::Calls};
+use crate::{DryRun, calls::Calls, progress::Step};
 
 /// For how long work in the background is awaited, unless more is known.
 pub(super) const PATIENCE: Duration = Duration::from_secs(4);
@@ -39,7 +39,7 @@ pub(super) struct Bench<'a> {
     run: &'a DryRun,
     calls: &'a Calls,
     access: &'a dyn Access,
-    sender: Sender<'a>,
+    pub(super) sender: Sender<'a>,
     pub(super) tracker: Tracker,
     /// The requests that write.
     pub(super) targets: Vec<Target<'a>>,
@@ -122,6 +122,7 @@ impl<'a> Bench<'a> {
         system: &'a UserSystem,
         unchecked: &mut Vec<String>,
     ) -> Result<Option<Self>, ProbeError> {
+        let step = Step::begin("finding the databases");
         let calls = run.calls.as_ref().ok_or_else(|| DriverError::new("calls cannot be observed"))?;
         let mut bench = Self {
             run,
@@ -141,6 +142,8 @@ impl<'a> Bench<'a> {
             unchecked.push("no database with a table was found".to_owned());
             return Ok(None);
         }
+        drop(step);
+        let _step = Step::begin("watching the idle system");
         // What follows the start and the login is no routine.
         let mut start = bench.begin_watch().await?;
         bench.watch(&mut start, IDLE, &Deliveries::default(), |start| start.quiet() >= IDLE / 5).await?;
@@ -182,6 +185,7 @@ impl<'a> Bench<'a> {
 
     /// Whether a request commits something to a database server, although its method says that it reads.
     pub(super) async fn commits(&self, target: Target<'a>) -> Result<bool, ProbeError> {
+        let _step = Step::begin(format!("checking whether {} writes", target.name));
         // The first time may fill a cache.
         for _ in 0..2 {
             let Ok(ready) = self.sender.lead_to(target).await else { return Ok(false) };
@@ -199,25 +203,29 @@ impl<'a> Bench<'a> {
         Ok(true)
     }
 
-    /// Sends a request once the steps before it have come to rest at their `pace`. A `probe` waits for its call until `wait`
-    /// after the response. The inner error says why the request cannot be sent, or fails without a probe.
-    pub(super) async fn send(
+    /// Sends the steps before a request, and lets them come to rest at their `pace`. The inner error says why one has failed.
+    pub(super) async fn lead_to(
         &self,
         target: Target<'a>,
         pace: &mut Pace,
-        probe: Option<(&Probe, Duration)>,
-    ) -> Result<Result<(Attempt, Reply), String>, ProbeError> {
-        let has_steps = target.step.is_some_and(|(_, _, index)| index > 0);
-        let start = if has_steps { Some(self.begin_watch().await?) } else { None };
-        let ready = match self.sender.lead_to(target).await {
-            Ok(ready) => ready,
-            Err(why) => return Ok(Err(why)),
-        };
-        if let Some(Attempt { before, from_s, .. }) = start {
+    ) -> Result<Result<Ready<'a>, String>, ProbeError> {
+        let start = if target.has_lead() { Some(self.begin_watch().await?) } else { None };
+        let ready = self.sender.lead_to(target).await;
+        if let Some(Attempt { before, from_s, .. }) = start.filter(|_| ready.is_ok()) {
             let mut steps = Attempt::new(before, from_s, Instant::now(), None);
             self.watch(&mut steps, PATIENCE, &Deliveries::default(), |steps| pace.is_at_rest(steps)).await?;
             pace.learn(&steps);
         }
+        Ok(ready)
+    }
+
+    /// Sends a request. A `probe` waits for its call until `wait` after the response. The inner error says how the request fails
+    /// without a probe.
+    pub(super) async fn send(
+        &self,
+        ready: Ready<'a>,
+        probe: Option<(&Probe, Duration)>,
+    ) -> Result<Result<(Attempt, Reply), String>, ProbeError> {
         let (Attempt { before, from_s, .. }, answered) = (self.begin_watch().await?, Cell::new(None));
         if let Some((probe, _)) = probe {
             self.set_breakpoint(probe).await?;

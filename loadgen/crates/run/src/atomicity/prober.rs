@@ -12,8 +12,9 @@ use super::{
     bench::{Attempt, Bench, PATIENCE, Pace},
     probe::{self, Deliveries, Probe},
     reply::Reply,
-    sender::Target,
+    sender::{Ready, Target},
 };
+use crate::progress::Step;
 
 /// How many samples a request gets, after one that fills caches.
 const SAMPLES: usize = 3;
@@ -32,6 +33,10 @@ struct Subject<'a> {
     deliveries: Deliveries,
     /// Those that are yet to be made.
     probes: Vec<Probe>,
+    /// Whether its last probe has failed and changed nothing, so that the next needs no new steps before it.
+    is_undone: bool,
+    /// Whether it works when it is sent again like that; `None` until that is tried. A form's token may work only once.
+    may_go_back: Option<bool>,
 }
 
 /// A probe that has broken its call.
@@ -85,7 +90,7 @@ impl<'a> Prober<'a> {
         Self { bench, order, tell, probed, usual_s, deadline, grace }
     }
 
-    /// A hunt cannot pass until each write was reset, so the work for that `is_required`, and has twice the time.
+    /// A hunt cannot pass until each write was reset. For requests that are meant to write, that `is_required`, and has twice the time.
     fn goes_on(&self, is_required: bool) -> bool {
         let overtime = if is_required { self.order.time_limit } else { Duration::ZERO };
         let has_failed = self.probed.broken.iter().any(|one| one.is_finding() && one.accepted.is_none());
@@ -94,15 +99,18 @@ impl<'a> Prober<'a> {
 
     /// Breaks the most telling calls of all requests first.
     pub(super) async fn run(mut self) -> Result<(), ProbeError> {
-        let mut subjects = Vec::new();
+        let (mut subjects, mut reads) = (Vec::new(), Vec::new());
         let mut targets = self.bench.targets.clone();
         targets.retain(|target| self.order.request.as_ref().is_none_or(|only| only == target.name));
         for target in targets {
-            let learned = match self.goes_on(true) {
+            let learned = match self.goes_on(target.may_write) {
                 true if !target.may_write && !self.bench.commits(target).await? => continue,
                 true => self.learn(target).await?,
                 false if target.may_write => Err("its turn did not come".to_owned()),
-                false => continue,
+                false => {
+                    reads.push(target.name);
+                    continue;
+                }
             };
             match learned {
                 Ok(mut subject) => {
@@ -120,6 +128,11 @@ impl<'a> Prober<'a> {
                 }
             }
         }
+        self.probed.unchecked.extend(
+            (!reads.is_empty()).then(|| {
+                format!("there was no time to see whether these requests write: {}", reads.join(", "))
+            }),
+        );
         for rank in [None, Some(1), Some(2)] {
             for subject in &mut subjects {
                 self.probe_rank(subject, rank).await?;
@@ -140,19 +153,49 @@ impl<'a> Prober<'a> {
         Ok(())
     }
 
+    /// The inner error says why the request cannot be sent, or fails without a probe.
+    async fn send(
+        &self,
+        subject: &mut Subject<'a>,
+        probe: Option<(&Probe, Duration)>,
+    ) -> Result<Result<(Attempt, Reply), String>, ProbeError> {
+        let goes_back = std::mem::take(&mut subject.is_undone) && probe.is_some();
+        match (self.bench.sender.go_back_to(subject.target).filter(|_| goes_back), subject.may_go_back) {
+            (Some(ready), Some(true)) => {
+                let sent = self.bench.send(ready, probe).await?;
+                subject.may_go_back = Some(sent.as_ref().is_ok_and(|(attempt, _)| attempt.hit.is_some()));
+                return Ok(sent);
+            }
+            (Some(ready), None) => subject.may_go_back = Some(self.works(subject, ready).await?),
+            _ => {}
+        }
+        match self.bench.lead_to(subject.target, &mut subject.lead).await? {
+            Ok(ready) => self.bench.send(ready, probe).await,
+            Err(why) => Ok(Err(why)),
+        }
+    }
+
+    /// Whether a request that is `ready` has its usual response and effect without a fault.
+    async fn works(&self, subject: &Subject<'a>, ready: Ready<'a>) -> Result<bool, ProbeError> {
+        let Ok((mut attempt, reply)) = self.bench.send(ready, None).await? else { return Ok(false) };
+        let is_done = |attempt: &Attempt| subject.pace.is_at_rest(attempt);
+        self.bench.watch(&mut attempt, PATIENCE, &subject.deliveries, is_done).await?;
+        Ok(reply.acknowledges(&subject.replies) && subject.judge(&attempt, &reply).is_none())
+    }
+
     /// Sends a request without a fault until it works, and lets it come to rest.
     async fn sample(
         &mut self,
         subject: &mut Subject<'a>,
     ) -> Result<Result<(Attempt, Reply), String>, ProbeError> {
-        let Subject { target, lead, pace, deliveries, .. } = subject;
-        let mut sent = self.bench.send(*target, lead, None).await?;
+        let mut sent = self.send(subject, None).await?;
         for _ in 1..TRIES {
             if sent.is_err() {
                 sleep(RETRY_PAUSE).await;
-                sent = self.bench.send(*target, lead, None).await?;
+                sent = self.send(subject, None).await?;
             }
         }
+        let Subject { pace, deliveries, .. } = subject;
         if let Ok((attempt, _)) = &mut sent {
             self.bench.watch(attempt, PATIENCE, deliveries, |attempt| pace.is_at_rest(attempt)).await?;
             pace.learn(attempt);
@@ -164,7 +207,10 @@ impl<'a> Prober<'a> {
     /// The inner error says why a request cannot be probed.
     async fn learn(&mut self, target: Target<'a>) -> Result<Result<Subject<'a>, String>, ProbeError> {
         let (lead, pace, expectation, replies, deliveries, probes) = Default::default();
-        let mut subject = Subject { target, lead, pace, expectation, replies, deliveries, probes };
+        let (is_undone, may_go_back) = (false, (!target.has_lead()).then_some(false));
+        let mut subject =
+            Subject { target, lead, pace, expectation, replies, deliveries, probes, is_undone, may_go_back };
+        let _step = Step::begin(format!("learning the effect of {}", target.name));
         let mut samples = Vec::new();
         for _ in 0..=SAMPLES {
             match self.sample(&mut subject).await? {
@@ -238,9 +284,7 @@ impl<'a> Prober<'a> {
     /// Makes a probe, and waits until its effect is right or known. `None` if its call did not come.
     async fn make(&self, subject: &mut Subject<'a>, probe: &Probe) -> Result<Option<Made>, ProbeError> {
         let wait = subject.pace.quiet();
-        let Ok((mut attempt, reply)) =
-            self.bench.send(subject.target, &mut subject.lead, Some((probe, wait))).await?
-        else {
+        let Ok((mut attempt, reply)) = self.send(subject, Some((probe, wait))).await? else {
             return Ok(None);
         };
         attempt.hit.iter().for_each(|hit| subject.expectation.add_passing(&hit.passing));
@@ -253,6 +297,7 @@ impl<'a> Prober<'a> {
                 && deviation.is_none_or(|one| self.is_known(&subject.signature(&one), probe))
         };
         self.bench.watch(&mut attempt, PATIENCE, &subject.deliveries, is_done).await?;
+        subject.is_undone = attempt.effect.is_empty() && !reply.is_ok;
         Ok(attempt.hit.is_some().then_some(Made { attempt, reply }))
     }
 
@@ -296,6 +341,7 @@ impl<'a> Prober<'a> {
                 Vec::from_iter(subjects).join(", "),
                 self.grace
             ));
+            let _step = Step::begin(format!("waiting for the data of {name} to be repaired"));
             let is_done = |attempt: &Attempt| may_heal(attempt).is_none() && attempt.quiet() >= PATIENCE / 2;
             self.bench.watch(attempt, self.grace, &subject.deliveries, is_done).await?;
             // A system that has done nothing for so long has no job that repairs.
@@ -313,6 +359,8 @@ impl<'a> Prober<'a> {
         subject: &mut Subject<'a>,
         probe: &Probe,
     ) -> Result<Result<(), String>, ProbeError> {
+        let (name, more) = (subject.target.name, subject.probes.len());
+        let _step = Step::begin(format!("{name}, with {} to go", counted(more as u64 + 1, "probe")));
         let mut made = self.make(subject, probe).await?;
         if made.is_none() {
             if let Err(why) = self.control(subject).await? {
@@ -351,6 +399,7 @@ impl<'a> Prober<'a> {
         if works.is_ok() && deviation.judgement != Judgement::Review {
             // What an earlier probe had left may have caused it.
             while failed < 2 && runs < 3 {
+                subject.is_undone = false;
                 let again = self
                     .make(subject, probe)
                     .await?

@@ -1,6 +1,10 @@
 //! Sends a single request as one user, after the steps of its flow that lead to it.
 
-use std::{cell::Cell, collections::BTreeSet, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    time::Duration,
+};
 
 use loadgen_client::{FlowRun, Op, Turn, Twice};
 use loadgen_scenario::{
@@ -11,7 +15,7 @@ use loadgen_scenario::{
 use tokio::time::{Instant, sleep};
 
 use super::{Latency, reply::Reply};
-use crate::DryRun;
+use crate::{DryRun, progress::Step};
 
 /// A request that is given up too early may still be at work during the next.
 const MIN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -24,6 +28,13 @@ pub(super) struct Target<'a> {
     pub(super) step: Option<(&'static str, &'a Flow, usize)>,
     /// Whether its method or its operation says that it writes.
     pub(super) may_write: bool,
+}
+
+impl Target<'_> {
+    /// Whether other steps come before it.
+    pub(super) fn has_lead(self) -> bool {
+        self.step.is_some_and(|(_, _, index)| index > 0)
+    }
 }
 
 /// The requests of each flow or single request of the load, with its weight.
@@ -71,6 +82,8 @@ pub(super) struct Sender<'a> {
     arrivals: Vec<(Vec<Target<'a>>, u32)>,
     /// The last `{{ value }}`.
     number: Cell<u64>,
+    /// The user's present flow, just before its step with this name.
+    place: RefCell<Option<(&'static str, FlowRun<'a>)>>,
 }
 
 /// A request whose turn has come.
@@ -89,6 +102,7 @@ impl<'a> Sender<'a> {
             arrivals: arrivals(scenario, system),
             keys: system.workload.keys.max(1),
             number: Cell::new(0),
+            place: RefCell::default(),
         }
     }
 
@@ -105,6 +119,7 @@ impl<'a> Sender<'a> {
 
     /// Goes through each flow or request twice, and times the second.
     pub(super) async fn time(&self) -> Latency {
+        let _step = Step::begin("timing each request");
         let weights = self.arrivals.iter().map(|(_, weight)| f64::from(*weight)).sum::<f64>();
         let mut latency = Latency::default();
         for (last, weight) in self.arrivals.iter().filter_map(|(steps, weight)| Some((steps.last()?, weight)))
@@ -136,6 +151,7 @@ impl<'a> Sender<'a> {
 
     /// Sends the earlier steps of a request's flow. The error says why the request's turn has not come.
     pub(super) async fn lead_to(&self, target: Target<'a>) -> Result<Ready<'a>, String> {
+        self.place.take();
         let turn = self.turn();
         let op = Op {
             f: target.name,
@@ -148,6 +164,7 @@ impl<'a> Sender<'a> {
         let mut run = run.ok_or("a flow needs HTTP templates")?;
         while let Some(next) = run.next_step().filter(|next| next.index <= index) {
             if next.index == index {
+                self.place.replace(Some((target.name, run.clone())));
                 return Ok(Ready::Step(Box::new(run)));
             }
             if next.is_repeated {
@@ -161,6 +178,15 @@ impl<'a> Sender<'a> {
             }
         }
         Err("its condition does not hold".to_owned())
+    }
+
+    /// The last step once more, as from a user who goes back after an error. `None` if that was another request.
+    pub(super) fn go_back_to(&self, target: Target<'a>) -> Option<Ready<'a>> {
+        let place = self.place.borrow();
+        place
+            .as_ref()
+            .filter(|(name, _)| *name == target.name)
+            .map(|(_, run)| Ready::Step(Box::new(run.clone())))
     }
 
     /// Sends the request, and also returns its error. What the page after a redirect creates is no part of the request.

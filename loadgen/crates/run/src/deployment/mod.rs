@@ -91,7 +91,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
     let step = Step::begin(if nodes.is_some() || scenario.cluster.is_running() {
         "connecting"
     } else {
-        "starting the cluster"
+        "starting the system"
     });
     let system = system::start(options, folder).await?;
     let Nodes { cluster, addresses, access, transport, .. } = system.nodes().clone();

@@ -153,7 +153,7 @@ impl Rules {
             Box::pin(schedule.conclude(&self.runner, had_faults, stop)).await;
         }
         let _step = (!self.checks.is_empty() || !matches!(self.data, Data::Unused))
-            .then(|| Step::begin("waiting for the checks to hold"));
+            .then(|| Step::begin("waiting for the data and the checks"));
         let checks = join_all(self.checks.iter().map(|check| check.conclude(&self.runner, limit, stop)));
         tokio::join!(checks, Box::pin(self.data.conclude(&self.runner, limit, stop)));
     }

@@ -32,6 +32,7 @@ pub(crate) use self::steady::Steady;
 use crate::{
     RunOptions,
     injection::{Injected, Injector, Progress, crash_point, evidence::Recorder, healthy::Watch as Health},
+    progress::Step,
     recovery::POLL_INTERVAL,
     rules::Rules,
     search::{Members, Status, Terms},
@@ -264,6 +265,7 @@ impl Trials<'_> {
     /// Watches the system before its first fault, until two periods in a row agree. By then, its caches are warm, and it has used
     /// up the burst of a rate limit.
     async fn learn_reference(&self, endpoints: &mut Endpoints<'_>, stop: &watch::Receiver<bool>) {
+        let _step = Step::under_load("measuring the answers without a fault");
         let Scenario { load, faults, .. } = &self.options.scenario;
         let (Terms { warm_up, controlled, .. }, now) = (self.terms(), self.start.elapsed());
         let first = match faults.first().filter(|_| self.options.chooser().is_none()) {
@@ -289,6 +291,7 @@ impl Trials<'_> {
 
     /// Gathers the answers after the last trial. Returns how sure the run then has to be that every request works.
     async fn close(&self, endpoints: &mut Endpoints<'_>, stop: &watch::Receiver<bool>) -> Confidence {
+        let _step = Step::under_load("gathering the last answers");
         let is_strict =
             self.options.chooser().is_some() || self.options.scenario.pass.error_tolerance.is_some();
         match self.terms().closing {

@@ -17,6 +17,7 @@ use tokio::{
 use super::{Troubles, ended, final_rate};
 use crate::{
     pool::Tally,
+    progress::Step,
     recovery::{Deadline, POLL_INTERVAL},
     rules::Rules,
     supervision::Supervisor,
@@ -134,6 +135,7 @@ impl Steady<'_> {
     ) -> Result<(), Troubles> {
         self.supervisor.settle(stop.clone()).await;
         let load = async {
+            let _step = Step::under_load("waiting until the requests work");
             // Jobs that are stuck occupy the users that the requests need.
             self.until_deadlines_are_decided(endpoints, limit, stop).await;
             let mut found = self
@@ -155,7 +157,8 @@ impl Steady<'_> {
             found = load => found,
         };
         if let Some(rules) = self.rules.filter(|_| found.is_empty() || confidence.is_some()) {
-            let limit = limit + self.think();
+            let (limit, _step) =
+                (limit + self.think(), Step::under_load("waiting for the data and the checks"));
             found.extend(
                 rules
                     .until_checks_hold(limit, found.is_empty(), |is_paused| self.pause_load(is_paused), stop)
@@ -202,7 +205,7 @@ impl Steady<'_> {
     /// Pauses the load, and lets the flows and requests in progress end. The last checks are not to see half of one.
     pub(super) async fn drain(&self, limit: Duration, stop: &watch::Receiver<bool>) {
         self.pause_load(true);
-        let began = Instant::now();
+        let (began, _step) = (Instant::now(), Step::under_load("waiting for the requests in progress"));
         if !self.load.flows.is_empty() {
             self.begin_period();
             sleep(2 * REPORT_PERIOD).await;

@@ -26,7 +26,7 @@ pub struct CallName {
 
 impl CallName {
     pub(super) fn read(item: &Item) -> Result<Self, Invalid> {
-        const EXPECTED: &str = "a call as `evaluation try` lists it, such as \"app -> db: UPDATE items\"";
+        const EXPECTED: &str = "a call as `evaluation try -v` lists it, such as \"app -> db: UPDATE items\"";
         let text = item.string(EXPECTED)?.replace('→', "->");
         let parts = text.split_once("->").and_then(|(caller, rest)| {
             let (callee, name) = rest.split_once(':')?;

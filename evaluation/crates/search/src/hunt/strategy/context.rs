@@ -35,6 +35,8 @@ pub(crate) struct Knowledge {
     /// Those for calls and requests.
     pub(crate) message_kinds: Vec<FaultKind>,
     pub(crate) calls: CallPoints,
+    /// The calls that probes have reset.
+    pub(crate) probed: BTreeSet<String>,
     /// The latest elections.
     pub(crate) elections_s: Vec<f64>,
     /// The highest rate that a run has sustained, with some room to spare.

@@ -1,6 +1,7 @@
 use loadgen_calls::{Access, Protocol};
 
 use super::*;
+use crate::hunt::calls::{CallCoverage, CallPoints};
 
 /// Six calls, and two more once a call of the worker has been refused.
 fn calls(faults: &[Fault]) -> Vec<CallCount> {
@@ -45,7 +46,7 @@ fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
     let has_refund = |trial: &&[Fault]| trial.iter().any(|fault| describe(fault).contains("refunds"));
     let with_refund = runs.iter().flat_map(|run| Fault::trials(&run.faults)).find(has_refund).unwrap();
     assert!(with_refund.iter().any(|fault| fault.kind.rejects_call()), "{all:#?}");
-    let mut points = crate::hunt::calls::CallPoints::default();
+    let mut points = CallPoints::default();
     let faults = &with_refund[with_refund.len() - 1..];
     let record = TrialRecord { faults: 1, ended_s: 9.0, ..TrialRecord::default() };
     let refunds = calls(with_refund).split_off(6);
@@ -57,6 +58,20 @@ fn commits_come_first_and_a_call_that_follows_an_error_gets_its_cause() {
     );
     assert!(all.iter().any(|one| one.starts_with("kill of n1 at")), "one replica at a time");
     assert!(summary.to_string().contains("14 of 14 call points"), "{summary}");
+}
+
+#[test]
+fn a_pass_needs_no_write_broken_that_only_came_before_the_first_fault() {
+    let (mut points, mut coverage) = (CallPoints::default(), CallCoverage::default());
+    for (faults, began_s, now_s) in [(0, 0.0, 9.0), (1, 10.0, 20.0)] {
+        let last_s = |row: &CallCount| if row.name == "DELETE jobs" { 2.0 } else { now_s };
+        let calls =
+            Vec::from_iter(calls(&[]).into_iter().map(|row| CallCount { last_s: last_s(&row), ..row }));
+        let trial = TrialRecord { faults, began_s, ended_s: now_s, ..TrialRecord::default() };
+        points.learn(&Status { trial, calls, ..Status::default() }, &[], false);
+    }
+    coverage.update(points.0.iter(), true);
+    assert_eq!(coverage.unbroken_writes(), ["app -> db: COMMIT", "worker -> app: POST /charges/*"]);
 }
 
 #[test]

@@ -26,6 +26,8 @@ struct Application {
     slow_stop: (&'static str, f64),
     /// A call that no longer comes once the first trial has begun.
     vanished: &'static str,
+    /// Probes have reset the writes to this many tables.
+    probed: usize,
 }
 
 const USUAL: Application = Application {
@@ -34,6 +36,7 @@ const USUAL: Application = Application {
     rate: 8.0,
     slow_stop: ("", 0.0),
     vanished: "",
+    probed: 0,
 };
 
 /// The faults that took effect, each with the time at which its trial began, s.
@@ -85,6 +88,13 @@ impl Application {
         let (request, faults) = request(SCENARIO, &format!("--seed 1 --time-limit {limit}")).unwrap();
         let inventory = Inventory::new(&request.base.cluster);
         let mut search = Search::new(request, faults, inventory).unwrap();
+        let probed = self
+            .calls(0.0)
+            .into_iter()
+            .skip(1)
+            .filter(|row| (0..self.probed).any(|table| row.name == format!("INSERT t{table}")));
+        search.planner.known.probed =
+            probed.map(|row| format!("{} -> {}: {}", row.caller, row.callee, row.name)).collect();
         let mut names = self.services;
         names.sort_unstable();
         let services = Vec::from_iter(MemberKind::Service.numbers().zip(names.map(str::to_owned)));
@@ -153,6 +163,16 @@ fn three_minutes_restart_and_kill_every_service_and_break_every_write_whatever_t
         assert_eq!([hit_by(&played, "restart"), hit_by(&played, "kill")], [all.clone(), all], "{services:?}");
         assert_eq!(broken_writes(&played, 60.0).len(), 2 * (2 * USUAL.tables + 1), "{services:?}");
     }
+}
+
+#[test]
+fn a_slow_application_first_has_the_writes_broken_that_the_probes_have_left() {
+    let played = Application { tables: 40, probed: 37, rate: 0.4, ..USUAL }.hunt("2m");
+    let first = BTreeSet::from_iter(broken_writes(&played, 1.0).iter().map(|point| point.call.to_string()));
+    let left = ["app", "worker"]
+        .into_iter()
+        .flat_map(|caller| (37..40).map(move |n| format!("{caller} -> db: INSERT t{n}")));
+    assert_eq!(first, left.chain(["worker -> bank: POST /charges".to_owned()]).collect());
 }
 
 #[test]

@@ -31,6 +31,8 @@ const ROUNDS: u32 = 3;
 /// The weight of breaking a point in any way, beside that of the way.
 const FIRST_AT_WRITE: f64 = 5.0;
 const FIRST_AT_OTHER: f64 = 2.0;
+/// The weight of resetting a write that the probes have left. It comes first: a pass needs it, and a slow application gets few trials.
+const UNPROBED: f64 = 1000.0;
 /// Ending a worker at its call weighs this many times more. Nobody waits for its answer, so nobody repeats what it drops.
 const OF_WORKER: f64 = 3.0;
 /// What is left of the weight of a way other than a reset at a call that only follows an error. Two rare events seldom meet.
@@ -298,12 +300,18 @@ pub(super) fn candidates<'a>(known: &'a Knowledge, covered: &Covered) -> Vec<Can
             None if at_call.is_rare() => at_call.longest_wait_s(),
             None => about.interval_s * f64::from(1 + at_call.skip()),
         };
+        let is_unprobed = way == Way::Reset
+            && about.may_be_required()
+            && !known.probed.is_empty()
+            && covered.times(Goal::Unprobed(call).id()) == 0
+            && !known.probed.contains(&call.to_string());
         for member in at_call.members(known) {
             let ends_caller = matches!(way, Way::Kill(End::Caller) | Way::Restart(End::Caller));
             let is_worker = *workers.entry(member.clone()).or_insert_with(|| !known.is_called(&member));
             let weight = if ends_caller && is_worker { OF_WORKER * weight } else { weight };
             let mut goals =
                 vec![(own, weight), (link, weight), (Goal::Point(point, turn).id(), of_point * importance)];
+            goals.extend(is_unprobed.then(|| (Goal::Unprobed(call).id(), UNPROBED)));
             if kind.ends_process() && !at_call.is_rare() && known.settings.shard.owns_fault(&kind, &member) {
                 let goal = member_goals.entry((kind.name(), member.clone()));
                 goals.push(*goal.or_insert_with(|| timed::goal(known, &kind, &member)));
@@ -313,6 +321,7 @@ pub(super) fn candidates<'a>(known: &'a Knowledge, covered: &Covered) -> Vec<Can
                 kind: kind.clone(),
                 member,
                 goals,
+                is_unprobed,
                 planned_s: wait_s + at_call.length_s(first_s),
                 factor: 0.5_f64.powi(about.misses.min(30).cast_signed()),
             });

@@ -18,7 +18,7 @@ use std::{
 use loadgen_calls::Phase;
 use loadgen_scenario::{
     Fault, Member,
-    fault::{CallPoint, FaultKind},
+    fault::{CallName, CallPoint, FaultKind},
 };
 
 use self::{
@@ -51,6 +51,8 @@ enum Goal<'a> {
     Timed(&'static str, &'a Member),
     /// With how many calls pass first, where they have no names.
     Point(&'a CallPoint, u32),
+    /// A write that the probes had no time for.
+    Unprobed(&'a CallName),
     WayAtPoint(Way, &'a CallPoint, u32),
     /// With the caller and the callee.
     WayAtLink(Way, Phase, &'a str, &'a str),
@@ -90,6 +92,8 @@ struct Candidate<'a> {
     member: Member,
     /// With their weights.
     goals: Vec<(GoalId, f64)>,
+    /// Whether it resets a write that the probes have left.
+    is_unprobed: bool,
     /// How long it waits for its call and lasts, s.
     planned_s: f64,
     /// What its gain is multiplied by, such as the probability that its call comes.
@@ -117,6 +121,8 @@ enum Group {
         /// Their caller, if they take time. A reset could undo the race that a hold has caused, and a service that is held
         /// cannot race with another.
         delayed: Option<Member>,
+        /// Faults at earlier steps of a flow would keep it from reaching these calls.
+        is_unprobed: bool,
     },
 }
 
@@ -244,6 +250,7 @@ fn groups<'a>(candidates: &'a [Candidate<'a>], known: &Knowledge) -> Vec<Vec<&'a
                 kind: (ends || !may_mix).then(|| candidate.kind.name()),
                 ended: ends.then(|| candidate.member.clone()),
                 delayed: (!ends && at_call.lasts()).then(|| candidate.member.clone()),
+                is_unprobed: candidate.is_unprobed,
             },
         };
         groups.entry(group).or_default().push(candidate);

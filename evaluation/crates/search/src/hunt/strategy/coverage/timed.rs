@@ -72,6 +72,7 @@ pub(super) fn candidates<'a>(known: &'a Knowledge, covered: &Covered) -> Vec<Can
             kind: kind.clone(),
             member: member.clone(),
             goals: vec![(shared, weight), (own, ONLY_TIMED * weight)],
+            is_unprobed: false,
             planned_s: if kind.properties().heals_by_itself { 0.0 } else { start.midpoint(end) },
             factor: 1.0,
         }
