@@ -53,8 +53,8 @@ pub(crate) struct Known {
     pub(crate) cause: Option<Rc<Cause>>,
     /// How often in a row a fault has waited for the call in vain.
     pub(crate) misses: u32,
-    /// Whether it has come since the first fault of a run. Otherwise it may only fill a cache at the start.
-    has_recurred: bool,
+    /// Whether it has come since the first fault of a run. If not, it may only fill a cache at the start. `None` before any trial.
+    has_recurred: Option<bool>,
     /// Whether it is a message that gets no reply, or a delivery.
     pub(crate) is_one_way: bool,
     /// How often it has come with its cause, per second and fault.
@@ -72,8 +72,10 @@ pub(crate) struct Known {
 impl Known {
     /// Whether it is a write that comes without a fault, unless it has turned out not to come any more.
     pub(crate) fn may_be_required(&self) -> bool {
-        let most_misses = if self.has_recurred { MAX_MISSES } else { 1 };
-        self.access >= Access::Write && self.is_regular && self.misses < most_misses
+        self.access >= Access::Write
+            && self.is_regular
+            && self.has_recurred != Some(false)
+            && self.misses < MAX_MISSES
     }
 }
 
@@ -151,7 +153,7 @@ impl CallPoints {
                 (known.cause, known.yield_of_cause) = (Some(cause), rate);
             }
         }
-        known.has_recurred |= has_come && causes.trial.faults > 0;
+        known.has_recurred = known.has_recurred.max((causes.trial.faults > 0).then_some(has_come));
         known.is_merged |= row.merged;
         (known.protocol, known.is_one_way) = (row.protocol, row.only.is_some());
         known.access =
@@ -276,7 +278,7 @@ impl CallCoverage {
     ) {
         let kept = own.map(|(point, known)| {
             let earlier = self.0.remove(point).unwrap_or_default();
-            let is_required = may_break && known.has_recurred && known.may_be_required();
+            let is_required = may_break && known.may_be_required();
             (point.clone(), PointCoverage { access: known.access, is_required, ..earlier })
         });
         self.0 = kept.collect();

@@ -181,12 +181,17 @@ impl Summary {
             names => Some(format!("{} members never killed", names.len())),
         });
         parts.push(match (self.checks_history || self.has_data_rule(), &self.unchecked_writes[..]) {
+            (false, _) if self.has_probes() => "data not checked under load".to_owned(),
             (false, _) => "data not checked".to_owned(),
             (true, []) => "data checked".to_owned(),
             (true, [only]) => format!("data of {only} not checked"),
             (true, all) => format!("data of {} requests not checked", all.len()),
         });
         parts.join("; ")
+    }
+
+    fn has_probes(&self) -> bool {
+        self.probes.as_ref().is_some_and(|probed| probed.probes > 0)
     }
 
     fn has_data_rule(&self) -> bool {
@@ -238,6 +243,9 @@ impl Summary {
         let data = match (self.checks_history, self.has_data_rule()) {
             (true, _) => "checked by the workload",
             (false, true) => "checked only as far as your rules and test commands look at it",
+            (false, false) if self.has_probes() => {
+                "checked only by the probes; a [check] would also look at it under load"
+            }
             (false, false) => {
                 "not checked beyond single answers; hunt with --learn, or add a [check], to find lost or wrong data"
             }
