@@ -56,6 +56,9 @@ async def create_app() -> web.Application:
         announcing.add(task)
         task.add_done_callback(announcing.discard)
         await asyncio.wait([task], timeout=0.5)
+        # Until the broker has the order, a crash of this process would lose its reward.
+        if not task.done():
+            return web.json_response({"order": order, "state": "not confirmed"}, status=503)
         return web.json_response({"order": order}, status=201)
 
     async def health(_: web.Request) -> web.Response:

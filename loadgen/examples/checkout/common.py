@@ -42,12 +42,14 @@ async def connect_broker() -> JetStreamContext:
 
 
 async def add_stream(broker: JetStreamContext) -> None:
-    """A reward may be lost with the broker, so the stream is only kept in memory."""
-    await broker.add_stream(name="ORDERS", subjects=["orders.paid"], storage=StorageType.MEMORY, max_age=600)
+    """The stream is kept in files, so that a restart of the broker loses no reward."""
+    await broker.add_stream(name="ORDERS", subjects=["orders.paid"], storage=StorageType.FILE, max_age=600)
 
 
 @contextmanager
 def transaction() -> Iterator[sqlite3.Connection]:
     """Each has a connection of its own, so that none is left broken by an error of the disk."""
     with closing(sqlite3.connect("/data/data.db", timeout=1)) as db, db:
+        # By default, a power cut can undo the last commit.
+        db.execute("PRAGMA synchronous = EXTRA")
         yield db
