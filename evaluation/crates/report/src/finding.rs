@@ -37,13 +37,22 @@ pub(crate) fn incidents(assessment: &Assessment) -> Vec<(&Finding, [f64; 2])> {
     findings.filter_map(|one| one.span_s.map(|span| (one, span.into()))).take(MAX_EPISODES).collect()
 }
 
+/// The environment variables that stand for the secrets in the text of a saved scenario.
+pub fn secret_variables(scenario: &str) -> std::collections::BTreeSet<String> {
+    let names = scenario.split("env.VEIL_SECRET_").skip(1);
+    let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
+    names.map(|name| format!("VEIL_SECRET_{name}")).collect()
+}
+
+/// What a command for such a scenario begins with, for the user to fill in.
+pub fn secret_assignments(scenario: &str) -> String {
+    secret_variables(scenario).into_iter().map(|name| name + "=… ").collect()
+}
+
 /// The command that repeats a run, whose copy of the scenario is at this path.
 pub(crate) fn command(run: &RunDirectory, verb: &str, scenario: &str) -> String {
-    let text = run.scenario.to_toml();
-    let names = text.split("env.VEIL_SECRET_").skip(1);
-    let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
-    let secrets: std::collections::BTreeSet<_> = names.map(|name| format!("VEIL_SECRET_{name}=… ")).collect();
-    let mut command = format!("{}evaluation {verb} {}", String::from_iter(secrets), quoted(scenario));
+    let mut command =
+        format!("{}evaluation {verb} {}", secret_assignments(&run.scenario.to_toml()), quoted(scenario));
     if run.manifest.driver == Manifest::EXISTING && !run.scenario.cluster.is_running() {
         let nodes: Vec<_> = run.manifest.nodes.iter().map(|node| node.client_address.as_str()).collect();
         command += &format!(" --nodes {}", quoted(&nodes.join(",")));

@@ -32,6 +32,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use self::finding::{secret_assignments, secret_variables};
 use evaluation_analysis::{
     anomalies::episodes,
     assessment::{Assessment, assess},

@@ -120,6 +120,19 @@ fn a_write_that_is_done_twice_can_be_accepted() {
 }
 
 #[test]
+fn the_report_and_a_replay_name_the_secrets_that_a_finding_needs() {
+    let Some(project) = project("http.sign_up.form.password = 'correct horse'") else { return };
+    let finding = &hunt(&project, "crash")["findings"][0];
+    let report = project.path().join(finding["folder"].as_str().unwrap()).join("report.md");
+    assert!(fs::read_to_string(report).unwrap().contains("VEIL_SECRET_PASSWORD=… evaluation replay"));
+    let (code, printed) = project.output(&["replay", finding["smallest"]["scenario"].as_str().unwrap()]);
+    assert!(
+        code == 2 && printed.contains("set VEIL_SECRET_PASSWORD") && !printed.contains("starting"),
+        "{printed}"
+    );
+}
+
+#[test]
 fn a_request_that_is_stated_to_be_idempotent_is_sent_twice() {
     let Some(project) = project("http.sign_up.idempotent = true") else { return };
     let arguments = ["hunt", "scenario.toml", "--learn", "--time-limit=10m"];

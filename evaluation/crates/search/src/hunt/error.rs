@@ -31,6 +31,9 @@ pub enum HuntError {
     /// This option cannot be honoured, for that reason.
     #[error("{0} would have no effect: {1}")]
     NoEffect(String, &'static str),
+    /// A saved scenario takes secrets from these variables.
+    #[error("the scenario was saved without its secrets; set {} to the values in your own scenario", .0.join(", "))]
+    MissingSecrets(Vec<String>),
     /// No rule for data was learned, for this reason.
     #[error("{0}")]
     NothingLearned(String),

@@ -2,6 +2,7 @@
 
 use evaluation_report::{
     document::{Document, Format},
+    secret_assignments,
     table::{Column, Table},
 };
 use loadgen_record::quantity::counted;
@@ -55,8 +56,8 @@ pub(crate) fn coverage(Probed { probes, left, is_cut_short, skipped, .. }: &Prob
     }
 }
 
-/// The bug report of a finding.
-pub(crate) fn document(broken: &Broken, format: Format) -> String {
+/// The bug report of a finding, whose saved `scenario` has this text.
+pub(crate) fn document(broken: &Broken, scenario: &str, format: Format) -> String {
     let Broken { request, probe, response, deviation, lasted_s, failed, runs, signature, logs, .. } = broken;
     let title = format!("{request} {}", broken.predicate());
     Document::write(format, &title, |out| {
@@ -82,7 +83,7 @@ pub(crate) fn document(broken: &Broken, format: Format) -> String {
             out.code(logs);
         }
         out.heading(2, "Reproduce");
-        out.code(&[format!("evaluation replay {LEAST}")]);
+        out.code(&[format!("{}evaluation replay {LEAST}", secret_assignments(scenario))]);
         out.note("If this is intended, add the following to the scenario:");
         let signature = toml::Value::from(&**signature);
         out.code(&[

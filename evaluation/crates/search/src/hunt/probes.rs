@@ -75,7 +75,8 @@ pub(crate) async fn make(args: &RunArgs, base: &Scenario, order: &Order, pool: &
             Some(first) => pool::copy_run(first)?,
         };
         for (name, format) in [(file::MARKDOWN, Format::Markdown), (file::HTML, Format::Html)] {
-            Folder::open(&folder)?.put(name, probe_report::document(&broken, format).as_bytes())?;
+            Folder::open(&folder)?
+                .put(name, probe_report::document(&broken, &base.to_redacted_toml(), format).as_bytes())?;
         }
         let reproduction = Reproduction { failed: broken.failed, runs: broken.runs };
         output::save(&mut summary.findings, index, folder, base, 1, reproduction)?;

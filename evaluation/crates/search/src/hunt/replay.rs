@@ -102,6 +102,12 @@ pub fn replay(mut args: ReplayArgs, detail: Detail) -> Result<ExitCode, HuntErro
         folder.push(LEAST);
     }
     let (scenario, hunt, _) = args.common.run.scenario.scenario_for_hunt()?;
+    // Otherwise, the first request would only tell after the system has started.
+    let needed_secrets = evaluation_report::secret_variables(&scenario.to_toml()).into_iter();
+    let missing = Vec::from_iter(needed_secrets.filter(|name| std::env::var_os(name).is_none()));
+    if !missing.is_empty() {
+        return Err(HuntError::MissingSecrets(missing));
+    }
     let (failed, runs) = hunt.finding.as_ref().map_or((0, 0), |finding| (finding.failed, finding.runs));
     let mut replay = Replay {
         finding: hunt.finding,

@@ -301,6 +301,7 @@ pub(super) fn candidates<'a>(known: &'a Knowledge, covered: &Covered) -> Vec<Can
             None => about.interval_s * f64::from(1 + at_call.skip()),
         };
         let is_unprobed = way == Way::Reset
+            && (point.phase == Phase::Request || about.is_one_way)
             && about.may_be_required()
             && !known.probed.is_empty()
             && covered.times(Goal::Unprobed(call).id()) == 0
