@@ -128,7 +128,7 @@ impl Player<'_> {
             match step.is_repeated {
                 true => sleep(step.pause[1]).await,
                 false => {
-                    console::print_detail(&format!("{}{}\n", user.label, title(name, flow, step.index)))?
+                    console::print_detail(&format!("{}{}\n", user.label, title(name, flow, step.index)))?;
                 }
             }
             let deadline = Instant::now() + self.system.client.timeouts.setup;

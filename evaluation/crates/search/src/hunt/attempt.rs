@@ -321,7 +321,7 @@ fn make_run(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<Outcome> {
     }));
     let listener = Arc::downgrade(&parent);
     Step::listen(Box::new(move |step| {
-        _ = listener.upgrade().map(|parent| parent.send(&Message::Step(step)))
+        _ = listener.upgrade().map(|parent| parent.send(&Message::Step(step)));
     }));
     if let Some(order) = &args.probes {
         return make_probes(usual, order, &parent).map_err(|error| HuntError::Run(error.into()));
