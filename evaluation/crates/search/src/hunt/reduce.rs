@@ -35,6 +35,12 @@ const MIN_LOAD: Duration = Duration::from_secs(3);
 /// About how long a run takes until its first fault is healed.
 const BEFORE_CRASH: Duration = Duration::from_secs(15);
 
+/// How long a finding is shrunk by default, if a run with its trial `took` this long. It takes further runs to find a call.
+fn usual_limit(took: Duration, has_calls: bool) -> Duration {
+    let limit = (3 * took).max(Duration::from_mins(1));
+    if has_calls { (4 * limit).min(Duration::from_mins(10)).max(limit) } else { limit }
+}
+
 /// A finding, and the smallest run that had it.
 pub(crate) struct Failure {
     /// Without faults.
@@ -138,9 +144,7 @@ impl Reducer<'_> {
         asked: Option<Duration>,
     ) -> (Scenario, Option<Judged>, Reproduction) {
         let signature = failure.finding.signature.clone();
-        // It takes further runs to find the call.
-        let rounds = if self.known.calls.0.is_empty() { 1 } else { 4 };
-        let limit = asked.unwrap_or(rounds * (3 * failure.took).max(Duration::from_secs(60)));
+        let limit = asked.unwrap_or(usual_limit(failure.took, !self.known.calls.0.is_empty()));
         let cutoff = limit + 2 * failure.took + asked.map_or(failure.load, |_| Duration::ZERO);
         let budget = Budget { began: Instant::now(), limit: limit.saturating_sub(failure.took / 2), cutoff };
         self.progress.remark(&format!(
@@ -322,5 +326,17 @@ impl Reducer<'_> {
             }
         }
         pool.drain(runs).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_for_a_call_extends_shrinking_to_ten_minutes_at_most() {
+        let limits =
+            [10, 40, 158, 300].map(|took_s| usual_limit(Duration::from_secs(took_s), true).as_secs());
+        assert_eq!(limits, [240, 480, 600, 900]);
     }
 }
