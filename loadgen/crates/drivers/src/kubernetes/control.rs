@@ -174,7 +174,10 @@ impl NodeControl for PodCluster {
         Box::pin(async move {
             let kill = Request::SignalAll(Signal::KILL.as_raw());
             if self.shared.workloads.is_none() {
-                return self.end_with(id, kill, Duration::MAX).await.map(drop);
+                let limit = self.shared.ready_timeout;
+                let reason = format!("it has not exited {limit:?} after SIGKILL");
+                let has_ended = self.end_with(id, kill, limit).await?;
+                return has_ended.ok_or(LocalError::Signal { node: id, reason }.into());
             }
             // A deletion alone would first ask the processes to end.
             self.signal(id, kill).await?;
@@ -222,9 +225,13 @@ impl NodeControl for PodCluster {
 
     fn resume(&self, id: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
-            let resumed = self.signal(id, Request::SignalAll(Signal::CONT.as_raw())).await.map(drop);
-            // A liveness probe may have ended the paused container.
-            if self.shared.workloads.is_some() && resumed.is_err() { self.restart(id).await } else { resumed }
+            let resume = || self.signal(id, Request::SignalAll(Signal::CONT.as_raw()));
+            match resume().await {
+                // A liveness probe may have ended the paused container. If not, it must not stay paused unnoticed.
+                Err(_) if self.shared.workloads.is_some() => self.restart(id).await.and(resume().await),
+                resumed => resumed,
+            }
+            .map(drop)
         })
     }
 
