@@ -10,6 +10,7 @@ use std::{
 
 use rustix::process::Signal;
 use serde_json::Value;
+use tempfile::NamedTempFile;
 use test_support::processes::signal;
 
 /// The port of the nodes' metrics in their containers.
@@ -36,18 +37,21 @@ fn can_be_asked() -> bool {
 }
 
 /// A program that is asked to end when this is dropped.
-struct Running(Child);
+struct Running(Child, NamedTempFile);
 
 impl Running {
     fn start(command: &mut Command) -> Self {
-        Self(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+        let log = NamedTempFile::new().unwrap();
+        let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log.reopen().unwrap());
+        Self(command.spawn().unwrap(), log)
     }
 
     /// Waits for a condition that needs this program.
     fn wait_until(&mut self, what: &str, mut condition: impl FnMut() -> bool) {
         let began = Instant::now();
         while !condition() {
-            assert_eq!(self.0.try_wait().unwrap(), None, "it exited before {what}");
+            let exit = self.0.try_wait().unwrap();
+            assert_eq!(exit, None, "it exited before {what}: {}", fs::read_to_string(&self.1).unwrap());
             assert!(began.elapsed() < TIMEOUT, "still waiting: {what}");
             std::thread::sleep(POLL);
         }
