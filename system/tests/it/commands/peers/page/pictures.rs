@@ -21,7 +21,7 @@ use crate::commands::scene::Scene;
 /// Whether the pictures in the window have been loaded.
 const LOADED: &str = "return [...document.querySelectorAll('main img')].slice(0, 60).every((picture) =>
     picture.getBoundingClientRect().top > innerHeight || picture.naturalWidth > 0)";
-/// The windows of which there are pictures: the end of their names, their width, and the arguments for them.
+/// Windows: the end of their pictures' names, their width, and the arguments for them.
 const WINDOWS: [(&str, u32, &[&str]); 4] = [
     ("1280", 1280, &[]),
     ("1280-dark", 1280, &["--force-dark-mode"]),
@@ -29,12 +29,15 @@ const WINDOWS: [(&str, u32, &[&str]); 4] = [
     ("390-dark", 390, &["--narrow", "--force-dark-mode"]),
 ];
 
-/// Saves what a browser shows, if that is wanted, as PNG or JPEG.
+/// Replaces the PNG or JPEG file of this name with what a browser shows, if that is wanted. To add a picture, create an empty file.
 pub async fn picture(browser: &Client, name: &str) {
     let Some(folder) = std::env::var_os("PICTURES") else { return };
     // Tests run in the folder of their package.
-    let file =
-        File::create(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(folder).join(name)).unwrap();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(folder).join(name);
+    if !path.exists() {
+        return;
+    }
+    let file = File::create(path).unwrap();
     let shown = image::load_from_memory(&browser.screenshot().await.unwrap()).unwrap().to_rgb8();
     // Browsers are in a hurry. These files stay in the repository.
     match name.ends_with(".jpg") {
@@ -77,7 +80,7 @@ async fn every_view_fits_its_window() {
     let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
     let mut browsers = Vec::new();
     // Colours change no size.
-    for window in WINDOWS.into_iter().step_by(if std::env::var_os("PICTURES").is_some() { 1 } else { 2 }) {
+    for window in WINDOWS.into_iter().step_by(2) {
         let browser = driver.browser(window.2).await;
         open(&browser, &scene, "anna").await;
         fits(&browser, "empty", window).await;
@@ -95,22 +98,17 @@ async fn every_view_fits_its_window() {
     for (browser, window) in browsers {
         browser.refresh().await.unwrap();
         fits(&browser, "20", window).await;
-        if !window.0.ends_with("dark") {
-            click(&browser, "section a[href^=album]").await;
-            text(&browser, "main", |text| text.contains(" of 12 photos")).await;
-            fits(&browser, "album", window).await;
-            open(&browser, &scene, "ben").await;
-            go(&browser, "for-me", "For me").await;
-            fits(&browser, "for-me", window).await;
-            click(
-                &browser,
-                &format!(".gallery li:nth-child({}) button", if window.1 > 1000 { 3 } else { 6 }),
-            )
+        click(&browser, "section a[href^=album]").await;
+        text(&browser, "main", |text| text.contains(" of 12 photos")).await;
+        fits(&browser, "album", window).await;
+        open(&browser, &scene, "ben").await;
+        go(&browser, "for-me", "For me").await;
+        fits(&browser, "for-me", window).await;
+        click(&browser, &format!(".gallery li:nth-child({}) button", if window.1 > 1000 { 3 } else { 6 }))
             .await;
-            click(&browser, "#sure [value=yes]").await;
-            until_true(&browser, SHOWN).await;
-            fits(&browser, "viewer", window).await;
-        }
+        click(&browser, "#sure [value=yes]").await;
+        until_true(&browser, SHOWN).await;
+        fits(&browser, "viewer", window).await;
         browser.close().await.unwrap();
     }
 }
