@@ -154,6 +154,7 @@ async fn a_newer_log_or_snapshot_is_refused_by_name_and_left_as_it_is() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn other_newer_files_are_refused_by_name_and_left_as_they_are() {
     let release = Release::unpack(LATEST);
     // The content, with a place for the version.

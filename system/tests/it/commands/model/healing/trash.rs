@@ -61,6 +61,8 @@ impl Healing {
         self.act(Action::Move { photo, album: before.album });
         self.act(Action::Delete { photo });
         for home in &self.trial.devices {
+            // Until another device learns of the deletion, its file is enough for an undeletion.
+            until("each device removes the deleted photo", || self.copy(home, photo).is_none());
             self.trial.done(home, "delete --empty-trash --force");
         }
         until("the keeper offers the photo", || self.is_offered(photo));
