@@ -33,6 +33,7 @@ fn project(database: &str) -> Option<Project> {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn learned_rules_find_a_doubled_write_once_and_one_line_accepts_it() {
     let Some(project) = project(DATABASE) else { return };
     let (code, listed) = project.output(&["learn", "scenario.toml", "--duration=3s"]);

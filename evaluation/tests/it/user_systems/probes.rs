@@ -109,6 +109,7 @@ fn try_ends_with_what_works_what_does_not_and_the_next_command() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_write_that_is_done_twice_can_be_accepted() {
     let Some(project) = project("") else { return };
     let finding = &hunt(&project, "new-key")["findings"][0];

@@ -52,6 +52,7 @@ fn no_fault_follows_one_after_which_a_check_does_not_hold() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_health_check_hides_no_request_that_stops_working_or_never_works() {
     let Some(project) = project() else { return };
     for (defect, expected, words) in
@@ -95,6 +96,7 @@ fn a_node_that_has_exited_for_good_ends_the_trials_and_hides_no_invariant() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_check_is_run_although_a_request_fails() {
     let Some(project) = project() else { return };
     let run = project.run(&["--set=vars.defect=order,worker", IMPATIENT]);

@@ -147,6 +147,7 @@ fn without_service_before_nothing_is_seen_of_a_recovery_and_the_next_fault_has_i
 /// However many faults are injected at one moment, of which service never recovers: the seconds that they are looked
 /// at in are the same for all.
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn two_hundred_faults_at_one_moment_are_no_more_work_than_one() {
     let looks = |faults: usize| {
         let mut plan = SyntheticRun::leader_kill();

@@ -194,6 +194,7 @@ fn every_service_gets_its_share_of_the_timed_faults() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_service_that_is_slow_to_stop_is_restarted_less_often() {
     let [usual, slow] = [0.0, 20.0].map(|seconds| {
         let played = Application { slow_stop: ("worker", seconds), ..USUAL }.hunt("10m");
