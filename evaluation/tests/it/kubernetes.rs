@@ -167,6 +167,8 @@ fn a_deploy_loses_requests_until_its_pods_are_probed_and_drained() {
         // The run sends a few requests of its own before and after the load.
         assert!((ok..ok + 10).contains(&served), "{ok} succeeded, and {served} were served");
         assert_eq!(summary["operations"]["failed"] == 0, code == 0);
+        let report = fs::read_to_string(run.join("report.md")).unwrap();
+        assert_eq!([1, 2].map(|node| report.matches(&format!("](nodes/n{node}/log.txt), ")).count()), [1, 1]);
     }
 }
 

@@ -84,12 +84,18 @@ pub(crate) fn first_request_s(history: &Path, start: Duration) -> Option<f64> {
 pub(crate) fn add_nodes(manifest: &mut Manifest, Nodes { addresses, cluster, .. }: &Nodes, ids: &NodeIds) {
     let cluster = cluster.as_deref().filter(|_| manifest.driver != Manifest::EXISTING);
     let members = cluster.map(Cluster::members).unwrap_or_default();
-    let describe = |address: &String| NodeManifest {
-        id: ids.get(address).copied().unwrap_or_default(),
-        client_address: address.clone(),
-        peer_address: members.iter().find(|member| &member.client == address).map(|m| m.cluster.clone()),
-        container: None,
-        log: cluster.and(ids.get(address)).map(|id| format!("nodes/n{id}/log.txt")),
+    // The pods behind a Service share its address.
+    let mut unlisted = Vec::from_iter(members);
+    let describe = |address: &String| {
+        let member = unlisted.extract_if(.., |member| &member.client == address).next();
+        let id = member.map(|member| member.id).or(ids.get(address).copied());
+        NodeManifest {
+            id: id.unwrap_or_default(),
+            client_address: address.clone(),
+            peer_address: member.map(|member| member.cluster.clone()),
+            container: None,
+            log: cluster.and(id).map(|id| format!("nodes/n{id}/log.txt")),
+        }
     };
     manifest.nodes = addresses.iter().map(describe).collect();
     let Some(description) = cluster.map(Cluster::describe) else { return };
