@@ -128,7 +128,7 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
         [] => {
             format!("no faults, {} of {} requests succeeded", thousands(total.ok), thousands(total.offered))
         }
-        [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader => {
+        [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader && !fault.is_rollout() => {
             format!("leader {}", participle(fault))
         }
         [fault] => format!("{} {}", fault.node_names(), participle(fault)),

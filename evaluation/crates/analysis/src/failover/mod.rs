@@ -29,7 +29,10 @@ pub mod words;
 use std::collections::BTreeMap;
 
 use loadgen_record::{MemberKind, process_name};
-use loadgen_scenario::{FailoverFigure, OperationId};
+use loadgen_scenario::{
+    FailoverFigure, OperationId,
+    fault::{Capability, FaultKind},
+};
 
 pub(crate) use crate::downtime::DECIDING_S;
 pub use crate::downtime::Stretch;
@@ -136,9 +139,15 @@ impl Failover {
         self.labels.get(&node).cloned().unwrap_or_else(|| process_name(node))
     }
 
+    /// Whether it replaces all nodes until it is healed. Only the first of them is recorded.
+    pub fn is_rollout(&self) -> bool {
+        FaultKind::named(&self.kind).is_some_and(|kind| kind.properties().capability == Capability::Rollout)
+    }
+
     /// The affected nodes by name: `n1, n3`, or the Compose service.
     pub fn node_names(&self) -> String {
         match self.nodes.iter().any(|id| self.labels.contains_key(id)) {
+            _ if self.is_rollout() => "all nodes".to_owned(),
             true => Vec::from_iter(self.nodes.iter().map(|id| self.label(*id))).join(", "),
             false => self.stored_names(),
         }

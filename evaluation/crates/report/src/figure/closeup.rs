@@ -86,7 +86,9 @@ fn describe(
     which: Option<&str>,
 ) -> (String, Vec<String>) {
     let (downtime, names) = (&fault.unavailable, assessment.names);
-    let who = if fault.elect != Elect::NotLeader && fault.nodes.len() == 1 {
+    let who = if fault.is_rollout() {
+        "All nodes".to_owned()
+    } else if fault.elect != Elect::NotLeader && fault.nodes.len() == 1 {
         format!("Leader {}", fault.node_names())
     } else if fault.nodes.len() == 1 {
         format!("Node {}", fault.node_names())
@@ -153,6 +155,7 @@ impl<'a> View<'a> {
         let only = outage.operation.filter(|kind| fault.lost_by_operation.keys().all(|lost| lost == kind));
         let (begin_s, end_s) = fault.impact.unwrap_or((fault.asked_s, fault.injected_s));
         let end_s = end_s.max(outage.stretch.to_s).max(fault.elected_s().unwrap_or(0.0));
+        let end_s = end_s.max(fault.healed_s.filter(|_| fault.is_rollout()).unwrap_or(0.0));
         let (from_s, to_s) = fault.baseline.map_or((0.0, run.end_s()), |before| (before.from_s, before.to_s));
         let usual = run.rows().due_between(from_s, to_s).iter().filter(|one| concerns(only, one)).count();
         let rate = usual.max(1) as f64 / (to_s - from_s).max(1e-3);

@@ -544,3 +544,17 @@ fn a_close_up_shows_the_downtime_with_its_noise_and_a_longer_later_outage() {
         assert_legible(&figures);
     }
 }
+
+#[test]
+fn the_closeup_of_a_rolling_update_names_all_nodes_and_shows_it_to_its_end() {
+    let mut plan = SyntheticRun { outages: vec![(15.003, 15.353)], ..SyntheticRun::leader_kill() };
+    for event in plan.events.iter_mut().filter(|event| event.fault.is_some()) {
+        event.detail = "rolling_update".into();
+    }
+    let run = plan.run();
+    assert!(closeup::View::of(&run, &assess(&run).failovers[0]).range.1 > 23.2);
+    let figures = figures(&run);
+    let title = &texts(&figures[1])[0].text;
+    assert!(title.starts_with("All nodes replaced by a rolling update: "), "{title}");
+    assert_legible(&figures);
+}

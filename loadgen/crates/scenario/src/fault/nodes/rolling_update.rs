@@ -22,7 +22,7 @@ impl Definition for RollingUpdate {
         Properties {
             name: "rolling_update",
             about: "all nodes are replaced, as in a deploy",
-            participle: "updated with all others",
+            participle: "replaced by a rolling update",
             capability: Capability::Rollout,
             heals_by_itself: true,
             is_tolerable: true,
