@@ -4,7 +4,8 @@
 #     docker/build.sh [[--tag TAG] EXECUTABLE]
 #
 # Without EXECUTABLE, there are two: veil:latest from `veil`, for nodes, and veil-loadgen:latest from `loadgen`. Both
-# are built in release mode, unless they are up to date. TAG is veil:latest by default.
+# are built in release mode, unless they are up to date. TAG is veil:latest by default. With `evaluation` as
+# EXECUTABLE, the image is the one that runs on Kubernetes need.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 

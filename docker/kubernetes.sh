@@ -165,6 +165,7 @@ up() {
         runtime "$n" images tag docker.io/library/{veil-busybox:local,busybox:1.37} >/dev/null
         retry at 0 kubectl wait --for condition=Ready "node/node$n"
     done
+    echo "kubernetes.sh: the cluster is ready"
 }
 
 down() {
@@ -177,6 +178,7 @@ down() {
             [ "$(cat "/proc/$pid/comm")" != kubelet ] || kill -KILL "$pid"
         done
         for task in $(runtime "$n" tasks list --quiet); do
+            runtime "$n" containers info --spec "$task" | grep -o 'netns/cni-[0-9a-f-]*' | cut -d / -f 2 >>"$state/namespaces"
             runtime "$n" tasks delete --force "$task"
         done
     done 2>/dev/null
@@ -184,6 +186,7 @@ down() {
         ip netns pids "veil-k$n" | xargs --no-run-if-empty kill -KILL
         ip netns delete "veil-k$n"
     done
+    [ ! -f "$state/namespaces" ] || sort --unique "$state/namespaces" | xargs --no-run-if-empty --max-args 1 ip netns delete
     findmnt --raw --noheadings --output TARGET | grep "^$state/" | sort --reverse | xargs --no-run-if-empty umount --lazy
     rm -rf --one-file-system "$state"
 }
@@ -194,6 +197,6 @@ case ${1:-} in
     run) exec nsenter --net=/run/netns/veil-k0 "${@:2}" ;;
     *)
         sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
-        exit 2
+        [[ ${1:-} =~ ^(help|-h|--help)$ ]] || exit 2
         ;;
 esac

@@ -37,7 +37,9 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
     }
     if let Some(Containers { engine, image, image_bytes, network, subnet, generators }) = &m.containers {
         facts.push(("engine", engine.clone()));
-        facts.push(("image", format!("{image}, {}", words::bytes(*image_bytes))));
+        // Kubernetes does not tell the size.
+        let size = (*image_bytes > 0).then(|| format!(", {}", words::bytes(*image_bytes)));
+        facts.push(("image", format!("{image}{}", size.unwrap_or_default())));
         facts.push(("network", format!("{network}, {subnet}")));
         if !generators.is_empty() {
             facts.push(("load generators", generators.join(", ")));

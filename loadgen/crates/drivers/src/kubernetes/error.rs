@@ -21,8 +21,8 @@ pub(super) enum KubernetesError {
     )]
     OpenNetwork,
     #[error(
-        "the pod {pod} cannot pull {image}: {said}. Push that image to a registry that the cluster can read, or load it into each \
-         node. For Veil's own, set cluster.image, as docs/testing/kubernetes.md shows"
+        "the pod {pod} cannot pull {image}. Push that image to a registry that the cluster can read, or load it into each node. \
+         For Veil's own, set cluster.image, as docs/testing/kubernetes.md shows. Kubernetes says: {said}"
     )]
     NoImage { pod: String, image: String, said: String },
     #[error(

@@ -203,7 +203,7 @@ impl Model {
             None if self.planned.iter().any(Fault::begins_trial) => {
                 return format!("trials, {} s", at.as_secs());
             }
-            None => "draining",
+            None => "last answers",
         };
         let rate = match self.load.arrival {
             Arrival::Closed => ", closed loop".to_owned(),
