@@ -182,12 +182,8 @@ impl Checker {
             read.await.map_err(|error| blame(error, |query| &self.rules[own[query].0]))?;
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
                 let mut new = sent.wrong(&header, &rows, &self.older[*index]);
-                let may_be_unchanged = |(key, [least, most]): &(Cell, [f64; 2])| {
-                    self.bounds[*index].get(key).is_some_and(|[low, high]| least <= high && low <= most)
-                };
-                new.retain(|row| {
-                    !self.remembered[*index].contains(&row.text)
-                        && !row.bounds.as_ref().is_some_and(may_be_unchanged)
+                new.retain_mut(|row| {
+                    !self.remembered[*index].contains(&row.text) && !row.compare(&self.bounds[*index])
                 });
                 new.iter_mut().for_each(|row| row.may_be_older = self.has_older_rows[*index]);
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));

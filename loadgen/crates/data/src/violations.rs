@@ -54,8 +54,10 @@ pub(crate) struct Wrong {
     pub(crate) is_duplicate: bool,
     /// Whether it may have been like this before the load. It is the user's own data then, and is not quoted.
     pub(crate) may_be_older: bool,
-    /// Its key, and the least and the most that its sum can be, if that depends on rows in unseen states.
+    /// Its key, and the least and the most that its sum can be. They differ if there are rows in unseen states.
     pub(crate) bounds: Option<(Cell, [f64; 2])>,
+    /// The smallest change of that sum since the load began.
+    pub(crate) excess: Option<f64>,
 }
 
 /// How many rows have each value, by its hash.
@@ -170,6 +172,7 @@ impl<'a> Sent<'a> {
                 is_duplicate,
                 may_be_older: false,
                 bounds: None,
+                excess: None,
             })
         });
         wrong.collect()
@@ -199,6 +202,9 @@ impl<'a> Sent<'a> {
             {
                 low.parse().ok().zip(high.parse().ok()).map(|bounds| (key.clone(), bounds.into()))
             }
+            (RuleKind::Counted, [_, _], [key, Some(sum)]) => {
+                sum.parse().ok().map(|sum| (key.clone(), [sum; 2]))
+            }
             _ => None,
         };
         Wrong {
@@ -208,7 +214,20 @@ impl<'a> Sent<'a> {
             is_duplicate,
             may_be_older: false,
             bounds,
+            excess: None,
         }
+    }
+}
+
+impl Wrong {
+    /// Compares its sum with the bounds `before` the load. Returns whether the sum may be unchanged.
+    pub(crate) fn compare(&mut self, before: &HashMap<Cell, [f64; 2]>) -> bool {
+        let Some((key, [least, most])) = &self.bounds else { return false };
+        let [low, high] = before.get(key).copied().unwrap_or_default();
+        let excess = 0_f64.max(least - high).min(most - low);
+        self.excess = Some((excess * 1e6).round() / 1e6).filter(|excess| *excess != 0.0);
+        // Exact sums are compared as text, which has all their digits.
+        before.contains_key(key) && excess == 0.0 && (least < most || low < high)
     }
 }
 
@@ -286,7 +305,11 @@ pub(crate) fn describe(
             .support
             .map(|rows| format!(" (learned from {})", counted(rows.into(), "row")))
             .unwrap_or_default();
-        let mut lines = Vec::from_iter(rows.iter().take(SHOWN).map(line));
+        let excess =
+            |by: f64| format!(", which is {} too {}", by.abs(), if by > 0.0 { "high" } else { "low" });
+        let mut lines = Vec::from_iter(
+            rows.iter().take(SHOWN).map(|row| line(row) + &row.excess.map(excess).unwrap_or_default()),
+        );
         lines[0] = format!("{}{learned}, but found {}", rule.description, lines[0]);
         if rule.kind == RuleKind::Settles {
             lines[0] += "; if a lease or a timer ends that later, raise client.timeouts.convergence";

@@ -172,6 +172,9 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: &Site) {
             found.iter().filter(|one| one.follows.is_none()).map(|one| (&*one.rule, one.harm)),
         );
         assert_eq!(findings, expected, "order {id}: {found:#?}");
+        if let [("items-stock-adds-up", _)] = expected {
+            assert!(found[0].detail.contains(", which is 1 too high\n"), "{found:#?}");
+        }
     }
 }
 
