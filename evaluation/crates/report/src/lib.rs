@@ -32,7 +32,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use self::finding::{secret_assignments, secret_variables};
+pub use self::finding::{quoted, secret_assignments, secret_variables};
 use evaluation_analysis::{
     anomalies::episodes,
     assessment::{Assessment, assess},

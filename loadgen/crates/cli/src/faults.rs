@@ -30,7 +30,12 @@ pub(super) async fn note(
         sort(&all, |kind| inventory.common_obstacle(kind).or_else(|| of_all_services(kind)));
     let names = Vec::from_iter(possible.iter().map(FaultKind::name));
     tried.works.extend((!names.is_empty()).then(|| format!("faults: {}", names.join(", "))));
-    tried.does_not.extend(refusals);
+    let others = Vec::from_iter(all.iter().map(FaultKind::name).filter(|name| !names.contains(name)));
+    if console::is_verbose() {
+        tried.does_not.extend(refusals);
+    } else if !others.is_empty() {
+        tried.does_not.push(format!("faults that do not apply here (-v says why): {}", others.join(", ")));
+    }
     // Services differ.
     for info in inventory.members().iter().filter(|_| inventory.has_project()) {
         let (own, refusals) = sort(&possible, |kind| inventory.obstacle(kind, info));

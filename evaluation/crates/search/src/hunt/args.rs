@@ -33,7 +33,7 @@ pub struct HuntArgs {
     #[arg(long)]
     pub(crate) learn: bool,
     /// How long to shrink and repeat each finding; 0s for not at all. By default, three times as long as its trial takes
-    /// on a fresh copy, and at least a minute; if calls were observed, four times that, up to ten minutes.
+    /// on a fresh copy, and at least a minute. If calls were observed, a limit below ten minutes grows fourfold, to ten minutes at most.
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     pub(crate) shrink_limit: Option<Duration>,
     /// How long each member is once watched after a crash, without a restart that could cure it; 0s for not at all.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::batch::{Progress, Runs, shrink::shrink};
-use loadgen_record::read::escape;
+use loadgen_record::{quantity::counted, read::escape};
 use loadgen_scenario::{After, Fault, Implied, Scenario, Trigger};
 
 use crate::hunt::{
@@ -316,8 +316,9 @@ impl Reducer<'_> {
                     pool.cancel();
                     return None;
                 }
-                self.progress
-                    .show(format!("shrinking for {} s; {running} running", began.elapsed().as_secs()));
+                let (seconds, faults) =
+                    (began.elapsed().as_secs(), counted(failure.faults.len() as u64, "fault"));
+                self.progress.show(format!("shrinking for {seconds} s; {faults} left, {running} running"));
                 (began.elapsed() < limit && self.jobs.has_room(running)).then(|| schedules.next())?.map(run)
             };
             let Some((result, faults)) = runs.next(begin).await else { break };

@@ -7,6 +7,7 @@ use std::{
 };
 
 use evaluation_analysis::{absences::Absences, verdict::Verdict};
+use evaluation_report::quoted;
 use loadgen_judge::{
     excuses,
     search::{Gaps, Hunt},
@@ -338,8 +339,9 @@ impl fmt::Display for Summary {
             row("reproduces", &reproduction.to_string())?;
             row("scenario", &scenario.display().to_string())?;
         }
-        if self.smallest.is_some() {
-            row("", "`evaluation replay SCENARIO` repeats a finding; report.md beside it is the bug report")?;
+        if let Some(Smallest { scenario, .. }) = &self.smallest {
+            let command = format!("evaluation replay {}", quoted(&scenario.to_string_lossy()));
+            row("next", &format!("`{command}` repeats the finding; report.md beside it is the bug report"))?;
             if self.page.is_none() {
                 let reviews = self.probes.iter().flat_map(probe_report::remarks);
                 reviews

@@ -34,7 +34,7 @@ enum Refusal {
         "{target} is not its own disk, because {other} can write there too; give each a volume, or mount it read-only"
     )]
     Shared { target: String, other: String },
-    #[error("disk faults act on local volumes, and it has none; mount one where it keeps its data")]
+    #[error("disk faults act on local volumes, and the service has none; mount one where it keeps its data")]
     NoVolume,
     #[error(
         "volumes_from names a container outside the project, whose data faults must not damage; mount its volumes as external ones"
