@@ -219,8 +219,9 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     };
     let repeat = finding::reproduction(run, assessment, path.join(finding::LEAST).is_file());
     let cause = cause::Cause::of(path, run, assessment);
-    let text = bug_report::render(run, assessment, &logs, &repeat, cause.as_ref())
-        .unwrap_or_else(|| markdown::render(run, assessment));
+    let text = bug_report::render(run, assessment, &logs, &repeat, cause.as_ref()).unwrap_or_else(|| {
+        markdown::render(run, assessment) + &bug_report::logs_section(run, cause.as_ref())
+    });
     folder.put(file::MARKDOWN, text.as_bytes())?;
     folder.put(file::HTML, html::render(run, assessment, &figures, &logs, &repeat, cause.as_ref()).as_bytes())
 }

@@ -91,6 +91,12 @@ pub(crate) fn render(
     Some(parts.join("\n\n") + "\n")
 }
 
+/// The end of the report of a run that has not failed. Empty without lines.
+pub(crate) fn logs_section(run: &RunDirectory, cause: Option<&Cause>) -> String {
+    let Some(Cause { logs, .. }) = cause.filter(|cause| !cause.logs.is_empty()) else { return String::new() };
+    format!("\n## Logs\n\n{}\n\n{}\n", Cause::ABOUT_LOGS, block(&Setup::of_run(run), logs).trim_end())
+}
+
 fn sentence(Sentence(parts): &Sentence) -> String {
     let shown = parts.iter().map(|part| match part {
         Part::Text(text) => plain(text),

@@ -47,9 +47,12 @@ impl Cause {
     pub(crate) const ABOUT_LOGS: &str =
         "The lines that are new or mention the counter-example, and the errors of the service that was hit:";
 
-    /// That of the run in `folder`, if it has failed, and has services or calls.
+    /// That of the run in `folder`, if it has services or calls, and has failed or violated a rule of the user.
     pub(crate) fn of(folder: &Path, run: &RunDirectory, assessment: &Assessment) -> Option<Self> {
-        let finding = assessment.failures().next()?;
+        // A control that violates the rule too makes the run inconclusive, and the logs may say why.
+        let is_violation =
+            |one: &&Finding| matches!(one.rule, Rule::Property(..)) && one.kind < Kind::Incomplete;
+        let finding = assessment.failures().chain(assessment.findings.iter().filter(is_violation)).next()?;
         let has_duplicates =
             run.scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Requests);
         if !(Inventory::new(&run.scenario.cluster).has_project()
