@@ -558,3 +558,14 @@ fn the_closeup_of_a_rolling_update_names_all_nodes_and_shows_it_to_its_end() {
     assert!(title.starts_with("All nodes replaced by a rolling update: "), "{title}");
     assert_legible(&figures);
 }
+
+#[test]
+fn a_pause_of_the_load_is_named_and_an_outage_is_not() {
+    let mut run = SyntheticRun { outages: vec![(15.0, 25.0)], ..SyntheticRun::leader_kill() }.run();
+    run.trials.push(loadgen_record::trials::TrialRecord::default());
+    assert!(!says(&figures(&run)[0], "load paused"));
+    run.history.operations.retain(|one| !(30.0..40.0).contains(&one.due_s()));
+    let figures = figures(&run);
+    assert!(says(&figures[0], "load paused"));
+    assert_legible(&figures);
+}

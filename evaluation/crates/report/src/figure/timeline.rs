@@ -21,7 +21,7 @@ use loadgen_record::{
     quantity::{duration, thousands},
     read::RunDirectory,
 };
-use loadgen_scenario::OutcomeKind;
+use loadgen_scenario::{Arrival, OutcomeKind};
 
 use super::{
     Sketch,
@@ -37,6 +37,8 @@ use super::{
 
 const RATES: f64 = 210.0;
 
+/// A gap in which this many requests would have been due is no chance.
+const PAUSE_ARRIVALS: f64 = 20.0;
 /// Bursts above this multiple of the scheduled rate are cut off, with their height as a label.
 const BURST: f64 = 3.0;
 /// If there are more faults, only this many outages get a bracket: the longest.
@@ -116,7 +118,8 @@ fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: 
     let line: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
     drawing.dashes(&line, (6.0, 3.5), 1.5, palette::OFFERED);
     bursts(drawing, &plot, columns.iter().map(|column| (column, column.total(), palette::TEXT)));
-    name_warmups(drawing, &plot, &run.phases().warmups());
+    name_spans(drawing, &plot, "warm-up", &run.phases().warmups());
+    name_spans(drawing, &plot, "load paused", &pauses(run));
     plot.frame(drawing);
     strip.draw(drawing, y + 9.0, &plot);
     top + RATES
@@ -189,12 +192,25 @@ fn outages(fault: &Failover) -> impl Iterator<Item = &Unavailable> {
     std::iter::once(&fault.unavailable).filter(|outage| !outage.nobody_waited()).chain(later)
 }
 
-/// Labels each warm-up, if there is enough space.
-pub fn name_warmups(drawing: &mut Drawing, plot: &Plot, warmups: &[(f64, f64)]) {
+/// The spans in which the trials of an open loop have paused the load, s. They would look like outages.
+fn pauses(run: &RunDirectory) -> Vec<(f64, f64)> {
+    let load = &run.scenario.load;
+    if run.trials.is_empty() || load.arrival == Arrival::Closed {
+        return Vec::new();
+    }
+    let rate = load.stages.last().map_or(0.0, |stage| stage.rate_to);
+    let mut last_s = 0.0;
+    let rows = run.rows();
+    let gaps = rows.iter().map(|one| (std::mem::replace(&mut last_s, one.due_s()), one.due_s()));
+    gaps.filter(|(from_s, to_s)| (to_s - from_s) * rate > PAUSE_ARRIVALS).collect()
+}
+
+/// Labels each span, if there is enough space.
+fn name_spans(drawing: &mut Drawing, plot: &Plot, name: &str, spans: &[(f64, f64)]) {
     let (top, _) = plot.edges();
-    for &(from, to) in warmups {
+    for &(from, to) in spans {
         let (from, to) = (plot.x.at(from), plot.x.at(to));
-        let label = note("warm-up", ((from + to) / 2.0, top + 15.0), Anchor::Middle, palette::QUIET);
+        let label = note(name, ((from + to) / 2.0, top + 15.0), Anchor::Middle, palette::QUIET);
         let (left, right) = label.extent();
         if right - left < to - from {
             drawing.text(label);
