@@ -119,6 +119,7 @@ fn a_service_that_is_never_healthy_or_whose_assertions_would_be_lost_ends_the_ru
             "broken: { image: fragile, command: [127.0.0.1], depends_on: [db] }",
             "broken does not start: it exited with code 3",
         ),
+        ("app: { command: [127.0.0.1] }", "it keeps exiting, and was restarted"),
         ("worker: { volumes: ['./fragile.c:/usr/lib/libvoidstar.so:ro'] }", "cannot be collected"),
     ] {
         with_project(services, |project| {
@@ -126,6 +127,23 @@ fn a_service_that_is_never_healthy_or_whose_assertions_would_be_lost_ends_the_ru
             assert!(code == 2 && text.contains(why), "{text}");
         });
     }
+}
+
+#[test]
+#[ignore = "slow: a run with its control"]
+fn both_reports_quote_the_services_if_a_check_fails_without_faults_too() {
+    let options = [
+        "--duration=4s",
+        "--fault=kill:worker@1s+500ms",
+        "--set=check.never.command=['echo', 'start']",
+        "--set=client.timeouts.convergence='2s'",
+    ];
+    run("", &options, |run| {
+        for report in ["report.md", "report.html"] {
+            let text = fs::read_to_string(run.exits(3).folder.join(report)).unwrap();
+            assert!(text.contains(" s  worker  start"), "{text}");
+        }
+    });
 }
 
 #[test]

@@ -29,6 +29,8 @@ use crate::docker::{
 
 /// The pause between probes of a node that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// A node that is not ready after this many restarts is not just slow.
+const CRASH_LOOP: i64 = 3;
 /// Compose's default for `stop_grace_period`.
 const STOP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -119,7 +121,13 @@ impl ContainerCluster {
         let why = match waited {
             Ok(()) => return Ok(()),
             Err(NotReady::Ended) => how_it_ended(&node.inspect().await?.state.unwrap_or_default()),
-            Err(NotReady::Late(why)) => why,
+            // Docker counts a container as running between its restarts.
+            Err(NotReady::Late(why)) => match node.inspect().await?.restart_count {
+                Some(count @ CRASH_LOOP..) => {
+                    format!("it keeps exiting, and was restarted {count} times in {:?}", spec.ready_timeout)
+                }
+                _ => why,
+            },
         };
         Err(LocalError::Start { node: node.id, reason: node.log_tail().await.after(&why) }.into())
     }
