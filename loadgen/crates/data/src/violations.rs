@@ -303,14 +303,14 @@ pub(crate) fn describe(
         };
         let learned = rule
             .support
-            .map(|rows| format!(" (learned from {})", counted(rows.into(), "row")))
+            .map(|rows| format!(" (the rule was learned from {})", counted(rows.into(), "row")))
             .unwrap_or_default();
         let excess =
             |by: f64| format!(", which is {} too {}", by.abs(), if by > 0.0 { "high" } else { "low" });
         let mut lines = Vec::from_iter(
             rows.iter().take(SHOWN).map(|row| line(row) + &row.excess.map(excess).unwrap_or_default()),
         );
-        lines[0] = format!("{}{learned}, but found {}", rule.description, lines[0]);
+        lines[0] = format!("{}, but found {}{learned}", rule.description, lines[0]);
         if rule.kind == RuleKind::Settles {
             lines[0] += "; if a lease or a timer ends that later, raise client.timeouts.convergence";
         }

@@ -237,9 +237,7 @@ impl Search for Parent {
             if property.follows.is_none() && self.passed.lock().insert(property.name.clone()) {
                 let what =
                     property.detail.iter().flat_map(|detail| detail.lines()).next().unwrap_or_default();
-                loadgen_console::aside(format_args!(
-                    "note: the run goes on, to look for further findings, after this wrong data: {what}"
-                ));
+                loadgen_console::aside(format_args!("note: a run has found wrong data: {what}"));
             }
             return true;
         }

@@ -309,6 +309,7 @@ impl Reducer<'_> {
         let run = |faults: Vec<Fault>| async move {
             (pool.run(&failure.with(&faults), failure.has_raised_rate, None).await, faults)
         };
+        let mut trying = schedules.first().map_or(0, Vec::len);
         let (mut runs, mut schedules) = (Runs::default(), schedules.into_iter());
         loop {
             let begin = |running| {
@@ -316,10 +317,12 @@ impl Reducer<'_> {
                     pool.cancel();
                     return None;
                 }
-                let (seconds, faults) =
-                    (began.elapsed().as_secs(), counted(failure.faults.len() as u64, "fault"));
-                self.progress.show(format!("shrinking for {seconds} s; {faults} left, {running} running"));
-                (began.elapsed() < limit && self.jobs.has_room(running)).then(|| schedules.next())?.map(run)
+                let (seconds, faults) = (began.elapsed().as_secs(), counted(trying as u64, "fault"));
+                self.progress.show(format!("shrinking for {seconds} s; trying {faults}, {running} running"));
+                let faults =
+                    (began.elapsed() < limit && self.jobs.has_room(running)).then(|| schedules.next())??;
+                trying = faults.len();
+                Some(run(faults))
             };
             let Some((result, faults)) = runs.next(begin).await else { break };
             if result.ok().flatten().is_some_and(|judged| !goes_on(faults, judged)) {

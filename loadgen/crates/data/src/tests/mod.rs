@@ -173,7 +173,7 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: &Site) {
         );
         assert_eq!(findings, expected, "order {id}: {found:#?}");
         if let [("items-stock-adds-up", _)] = expected {
-            assert!(found[0].detail.contains(", which is 1 too high\n"), "{found:#?}");
+            assert!(found[0].detail.contains(", which is 1 too high ("), "{found:#?}");
         }
     }
 }
@@ -209,7 +209,8 @@ async fn late_rows_are_no_violation_and_a_reported_rule_costs_little_time() {
         );
         assert_eq!(found.len(), if is_first { 3 } else { 0 }, "{found:#?}");
         for part in [
-            "(learned from 40 rows), but found reference = r'200, id = 200, from order at",
+            ", but found reference = r'200, id = 200, from order at",
+            " (the rule was learned from 40 rows)",
             "it also violates orders-has-order_meta",
         ] {
             assert!(found.first().is_none_or(|first| first.detail.contains(part)), "{found:#?}");
