@@ -548,9 +548,7 @@ fn a_close_up_shows_the_downtime_with_its_noise_and_a_longer_later_outage() {
 #[test]
 fn the_closeup_of_a_rolling_update_names_all_nodes_and_shows_it_to_its_end() {
     let mut plan = SyntheticRun { outages: vec![(15.003, 15.353)], ..SyntheticRun::leader_kill() };
-    for event in plan.events.iter_mut().filter(|event| event.fault.is_some()) {
-        event.detail = "rolling_update".into();
-    }
+    plan.faults[0].kind = loadgen_scenario::fault::FaultKind::named("rolling_update").unwrap();
     let run = plan.run();
     assert!(closeup::View::of(&run, &assess(&run).failovers[0]).range.1 > 23.2);
     let figures = figures(&run);
