@@ -403,6 +403,9 @@ impl Planner {
         } else {
             Duration::MAX
         };
+        // The first run draws no variable, so it leaves time for one that does.
+        let awaits_draw = self.runs == 1 && !settings.hunt.vars.is_empty();
+        let usual = if awaits_draw { usual.min(settings.time_limit / 4) } else { usual };
         let logs_in = base.cluster.client().is_some_and(|client| match &client.driving {
             Driving::Http(requests) => {
                 client.flows.values().any(|flow| flow.is_once)

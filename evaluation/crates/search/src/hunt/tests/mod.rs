@@ -387,6 +387,13 @@ fn options_hold_in_every_run_and_listed_variables_are_drawn() {
 }
 
 #[test]
+fn a_hunt_that_lasts_only_a_few_starts_still_draws_the_listed_variables() {
+    let tables = format!("{STORE}\nvars.a = 0\nhunt.vars.a = [1]");
+    let runs = play(&tables, "--time-limit 8s --only kill --watch-crashes 0s", correct).0;
+    assert!(runs.iter().any(|run| run.cluster.user_system().unwrap().vars()["a"].as_integer() == Some(1)));
+}
+
+#[test]
 fn a_hunt_steers_away_from_what_it_has_found() {
     let [usual, steered] = [&[][..], &["kill of db"]].map(|triggers| {
         let (runs, _) = play(APPLICATION, "--time-limit 40m", |run, outcome| {
