@@ -298,7 +298,10 @@ fn searches_and_runs_write_the_recorded_fields_and_columns() {
         let run = entries(&folder.path().join("reports")).pop().unwrap_or_else(|| panic!("{output:?}"));
         fs::write(run.join("hunt.json"), output.stdout).unwrap();
         for file in files {
-            let mut gone = &names_in(&recorded.at(case).join(file)) - &names_in(&run.join(file));
+            // As the changelog says.
+            let renamed = |name: String| name.replace("ok_ratio", "success_rate_percent");
+            let then = BTreeSet::from_iter(names_in(&recorded.at(case).join(file)).into_iter().map(renamed));
+            let mut gone = &then - &names_in(&run.join(file));
             // The changelog names the first. The second is data: a single node has no leader to aim at.
             gone.retain(|name| name != "rules" && name != "hunt.not_tried.aiming at the leader");
             assert_eq!(gone, BTreeSet::new(), "{file}");
