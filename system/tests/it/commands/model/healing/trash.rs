@@ -61,8 +61,6 @@ impl Healing {
         self.act(Action::Move { photo, album: before.album });
         self.act(Action::Delete { photo });
         for home in &self.trial.devices {
-            // Until another device learns of the deletion, its file is enough for an undeletion.
-            until("each device removes the deleted photo", || self.copy(home, photo).is_none());
             self.trial.done(home, "delete --empty-trash --force");
         }
         until("the keeper offers the photo", || self.is_offered(photo));
@@ -71,7 +69,12 @@ impl Healing {
             // Its last session may still seem to offer it.
             until("the stopped keeper offers the photo", || self.is_offered(photo));
         }
+        let is_on_other_device = self.trial.devices[1..].iter().any(|home| self.copy(home, photo).is_some());
         self.trial.anna(&format!("undelete {id}"));
+        // That device may offer its file first, which ends the command.
+        if is_on_other_device {
+            until("the keeper takes the photo out of its trash", || self.copy(KEEPER, photo).is_some());
+        }
         assert!(self.copy(KEEPER, photo).is_some(), "the only file is still in the trash");
         let title = &self.trial.listed(&self.trial.devices[0])[&id];
         let in_last_album = *title == format!("{} › {}", before.album, file(photo));
