@@ -1,7 +1,7 @@
 /* fragile [DATABASE]: answers HTTP on port 8080, and as PID 1 ignores SIGTERM. It exits if it cannot connect to the
    database's address, when that connection ends, and after $REQUESTS requests. With $ONCE, it only starts once.
    With the argument "-", it completes at once, and with $JOB after $DELAY seconds. A server also listens only after
-   that delay. The argument "?" asks whether it does. */
+   that delay. The argument "?" asks whether it does. It logs $GREETING when it starts. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -24,7 +24,7 @@ int main(int count, char **words) {
         struct sockaddr_in own = {AF_INET, htons(5432), {htonl(INADDR_LOOPBACK)}};
         return connect(socket(AF_INET, SOCK_STREAM, 0), (void *)&own, sizeof own) != 0;
     }
-    dprintf(1, "start\n");
+    dprintf(1, "%s\n", getenv("GREETING") ? getenv("GREETING") : "start");
     if (getenv("DELAY")) sleep(atoi(getenv("DELAY")));
     if (getenv("JOB")) return 0;
     if (getenv("ONCE") && open("/started", O_CREAT | O_EXCL, 0600) < 0) return 2;

@@ -135,13 +135,13 @@ fn both_reports_quote_the_services_if_a_check_fails_without_faults_too() {
     let options = [
         "--duration=4s",
         "--fault=kill:worker@1s+500ms",
-        "--set=check.never.command=['echo', 'start']",
+        "--set=check.never.command=['echo', 'wrong']",
         "--set=client.timeouts.convergence='2s'",
     ];
-    run("", &options, |run| {
+    run("worker: { environment: [GREETING=ERROR refused] }", &options, |run| {
         for report in ["report.md", "report.html"] {
             let text = fs::read_to_string(run.exits(3).folder.join(report)).unwrap();
-            assert!(text.contains(" s  worker  start"), "{text}");
+            assert!(text.contains(" s  worker  ERROR refused"), "{text}");
         }
     });
 }
