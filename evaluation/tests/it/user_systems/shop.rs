@@ -155,7 +155,7 @@ fn a_hunt_finds_the_bugs_at_a_grpc_reply_and_at_an_acknowledgement() {
 /// As in the tutorial.
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
-fn a_hunt_learns_the_rule_that_two_transactions_violate() {
+fn a_learned_rule_and_a_probe_each_find_the_two_transactions() {
     let _alone = crate::ENGINE.blocking_write();
     let Some(project) = shop() else { return };
     let file = project.path().join("scenario.toml");
@@ -163,18 +163,16 @@ fn a_hunt_learns_the_rule_that_two_transactions_violate() {
     assert_eq!(project.output(&["init", "compose", "compose.yaml"]).0, 0);
     let request = "[client.http.order]\nrequest = 'PUT /orders/{{ value }}'";
     fs::write(&file, format!("{}\n{request}", fs::read_to_string(&file).unwrap())).unwrap();
-    let mut command = project.command(&[
-        "hunt",
-        "scenario.toml",
-        "--learn",
-        "--json",
-        "--time-limit=7m",
-        "--shrink-limit=0s",
-    ]);
-    let output = command.env("BUG", "two-transactions").output().unwrap();
-    let summary: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-    assert_eq!(
-        summary["hunt"]["findings"][0]["signature"], "wrong_answer/check/items-stock-adds-up",
-        "{output:?}"
-    );
+    let run =
+        |arguments: &[&str]| project.command(arguments).env("BUG", "two-transactions").output().unwrap();
+    let learned = run(&["learn", "scenario.toml"]);
+    assert!(learned.status.success(), "{learned:?}");
+    for (rules, signature) in [
+        ("--rules=rules.toml", "wrong_answer/check/items-stock-adds-up"),
+        ("--learn", "half_done/order/items"),
+    ] {
+        let output = run(&["hunt", "scenario.toml", rules, "--json", "--time-limit=7m", "--shrink-limit=0s"]);
+        let summary: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        assert_eq!(summary["hunt"]["findings"][0]["signature"], signature, "{output:?}");
+    }
 }
