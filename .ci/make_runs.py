@@ -144,7 +144,7 @@ RUNS = {
     "fail-hunt": Case(f"hunt store.toml {DEFECT}=no-restart --only kill --shrink-limit 0s --jobs 1", "did not start again"),
     "fail-hunt-calls": Case("hunt calls.toml --only reset_call --time-limit 4m --jobs 1", "booked-once"),
     "fail-hunt-learned": Case(
-        "hunt notes.toml --rules rules.toml --set vars.bug=on --only restart --shrink-limit 0s --jobs 1", "(learned from"
+        "hunt notes.toml --rules rules.toml --set vars.bug=on --only restart --shrink-limit 0s --jobs 1", "learned from"
     ),
     "fail-trial": Case(f"{NAMED} {DEFECT}=stuck --set client.timeouts.convergence=3s --fault pause:n1@0s+2s,after=steady"),
     "pass-trials": Case(f"{NAMED}" + faults("kill:n1@0s+200ms,after=steady", "pause:n1@0s+300ms,after=steady")),

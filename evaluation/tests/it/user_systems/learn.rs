@@ -58,7 +58,7 @@ fn learned_rules_find_a_doubled_write_once_and_one_line_accepts_it() {
     project
         .run(&["--rules=rules.toml", fault, "--set=vars.bug=on"])
         .exits(1)
-        .shows("reasons", "(the rule was learned from");
+        .shows("reasons", "a rule learned from");
 
     let hunt = || {
         let options = [

@@ -116,7 +116,7 @@ impl Checker {
             }
             self.has_older_rows[index] = support.is_none();
             for row in rows.into_iter().filter(|_| support.is_some()) {
-                self.bounds[index].extend(row.bounds);
+                self.bounds[index].extend(row.sum.map(|sum| (sum.key, sum.bounds)));
                 self.remembered[index].insert(row.text);
             }
         }
@@ -182,10 +182,15 @@ impl Checker {
             read.await.map_err(|error| blame(error, |query| &self.rules[own[query].0]))?;
             for ((index, sent), (header, rows)) in own.iter().zip(results) {
                 let mut new = sent.wrong(&header, &rows, &self.older[*index]);
-                new.retain_mut(|row| {
-                    !self.remembered[*index].contains(&row.text) && !row.compare(&self.bounds[*index])
+                let (before, is_learned) = (&self.bounds[*index], self.rules[*index].support.is_some());
+                new.retain(|row| {
+                    !self.remembered[*index].contains(&row.text)
+                        && !row.sum.as_ref().is_some_and(|sum| sum.may_be_unchanged(before))
                 });
-                new.iter_mut().for_each(|row| row.may_be_older = self.has_older_rows[*index]);
+                for row in &mut new {
+                    row.may_be_older = self.has_older_rows[*index];
+                    row.excess = row.sum.as_ref().filter(|_| is_learned).and_then(|sum| sum.excess(before));
+                }
                 wrongs.extend((!new.is_empty()).then_some((*index, new)));
             }
         }

@@ -24,6 +24,8 @@ const MAX_SHOWN: usize = 60;
 
 /// The columns in which a counted rule returns the bounds of a sum.
 pub(crate) const BOUNDS: [&str; 2] = ["at_least", "at_most"];
+/// The names of the column in which it returns an exact sum, or an exact difference.
+pub(crate) const EXACT: [&str; 2] = ["total", "difference"];
 
 /// A rule that does not hold at rest.
 #[derive(Debug, Clone, PartialEq)]
@@ -54,10 +56,20 @@ pub(crate) struct Wrong {
     pub(crate) is_duplicate: bool,
     /// Whether it may have been like this before the load. It is the user's own data then, and is not quoted.
     pub(crate) may_be_older: bool,
-    /// Its key, and the least and the most that its sum can be. They differ if there are rows in unseen states.
-    pub(crate) bounds: Option<(Cell, [f64; 2])>,
-    /// The smallest change of that sum since the load began.
+    /// Its sum, if the rule is a counted one.
+    pub(crate) sum: Option<Sum>,
+    /// The smallest change of that sum since the load began, if the rule was learned.
     pub(crate) excess: Option<f64>,
+}
+
+/// What a row of a counted rule adds up to.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Sum {
+    pub(crate) key: Cell,
+    /// The least and the most that it can be.
+    pub(crate) bounds: [f64; 2],
+    /// Whether the query returns one number. Its text then tells whether it has changed, since that has all digits.
+    is_exact: bool,
 }
 
 /// How many rows have each value, by its hash.
@@ -171,7 +183,7 @@ impl<'a> Sent<'a> {
                 harm,
                 is_duplicate,
                 may_be_older: false,
-                bounds: None,
+                sum: None,
                 excess: None,
             })
         });
@@ -196,14 +208,14 @@ impl<'a> Sent<'a> {
             Some(secret) if is_secret(name, secret) => format!("{name} = #{:04x}", hash(secret) as u16),
             _ => format!("{name} = {}", shown(cell.as_deref())),
         });
-        let bounds = match (self.rule.kind, header, row) {
+        let sum = match (self.rule.kind, header, row) {
             (RuleKind::Counted, [_, least, most], [key, Some(low), Some(high)])
                 if [least, most] == BOUNDS =>
             {
-                low.parse().ok().zip(high.parse().ok()).map(|bounds| (key.clone(), bounds.into()))
+                Sum::parse(key, [low, high], false)
             }
-            (RuleKind::Counted, [_, _], [key, Some(sum)]) => {
-                sum.parse().ok().map(|sum| (key.clone(), [sum; 2]))
+            (RuleKind::Counted, [_, name], [key, Some(sum)]) if EXACT.contains(&name.as_str()) => {
+                Sum::parse(key, [sum, sum], true)
             }
             _ => None,
         };
@@ -213,21 +225,28 @@ impl<'a> Sent<'a> {
             harm,
             is_duplicate,
             may_be_older: false,
-            bounds,
+            sum,
             excess: None,
         }
     }
 }
 
-impl Wrong {
-    /// Compares its sum with the bounds `before` the load. Returns whether the sum may be unchanged.
-    pub(crate) fn compare(&mut self, before: &HashMap<Cell, [f64; 2]>) -> bool {
-        let Some((key, [least, most])) = &self.bounds else { return false };
-        let [low, high] = before.get(key).copied().unwrap_or_default();
+impl Sum {
+    fn parse(key: &Cell, [least, most]: [&String; 2], is_exact: bool) -> Option<Self> {
+        Some(Self { key: key.clone(), bounds: [least.parse().ok()?, most.parse().ok()?], is_exact })
+    }
+
+    /// Whether its bounds overlap those `before` the load.
+    pub(crate) fn may_be_unchanged(&self, before: &HashMap<Cell, [f64; 2]>) -> bool {
+        let [least, most] = self.bounds;
+        !self.is_exact && before.get(&self.key).is_some_and(|[low, high]| least <= *high && *low <= most)
+    }
+
+    /// Its smallest change since then. A sum of 0 is no row of a learned query.
+    pub(crate) fn excess(&self, before: &HashMap<Cell, [f64; 2]>) -> Option<f64> {
+        let ([least, most], [low, high]) = (self.bounds, before.get(&self.key).copied().unwrap_or_default());
         let excess = 0_f64.max(least - high).min(most - low);
-        self.excess = Some((excess * 1e6).round() / 1e6).filter(|excess| *excess != 0.0);
-        // Exact sums are compared as text, which has all their digits.
-        before.contains_key(key) && excess == 0.0 && (least < most || low < high)
+        Some((excess * 1e6).round() / 1e6).filter(|excess| *excess != 0.0)
     }
 }
 
@@ -303,7 +322,7 @@ pub(crate) fn describe(
         };
         let learned = rule
             .support
-            .map(|rows| format!(" (the rule was learned from {})", counted(rows.into(), "row")))
+            .map(|rows| format!(", under a rule learned from {}", counted(rows.into(), "row")))
             .unwrap_or_default();
         let excess =
             |by: f64| format!(", which is {} too {}", by.abs(), if by > 0.0 { "high" } else { "low" });

@@ -12,7 +12,12 @@ use super::{
     names::{has_word, is_word_for, words},
     states::{Facts, Subset, is_time},
 };
-use crate::{Row, schema::Type, sql::where_all, violations::BOUNDS};
+use crate::{
+    Row,
+    schema::Type,
+    sql::where_all,
+    violations::{BOUNDS, EXACT},
+};
 
 /// The words in the names of counters.
 const COUNTS: &str = "count num number total quantity size";
@@ -256,9 +261,7 @@ fn adds_up(
             format!("{least} AS {}, {most} AS {}", BOUNDS[0], BOUNDS[1]),
             format!("({least} > 0 OR {most} < 0)"),
         ),
-        false => {
-            (format!("{least} AS {}", if is_sum { "total" } else { "difference" }), format!("{least} <> 0"))
-        }
+        false => (format!("{least} AS {}", EXACT[usize::from(!is_sum)]), format!("{least} <> 0")),
     };
     conditions.push(condition);
     context.rule(Draft {

@@ -173,7 +173,7 @@ async fn learns_the_rules_of_the_shop_and_finds_each_defect(site: &Site) {
         );
         assert_eq!(findings, expected, "order {id}: {found:#?}");
         if let [("items-stock-adds-up", _)] = expected {
-            assert!(found[0].detail.contains(", which is 1 too high ("), "{found:#?}");
+            assert!(found[0].detail.contains(", which is 1 too high, "), "{found:#?}");
         }
     }
 }
@@ -210,7 +210,7 @@ async fn late_rows_are_no_violation_and_a_reported_rule_costs_little_time() {
         assert_eq!(found.len(), if is_first { 3 } else { 0 }, "{found:#?}");
         for part in [
             ", but found reference = r'200, id = 200, from order at",
-            " (the rule was learned from 40 rows)",
+            ", under a rule learned from 40 rows",
             "it also violates orders-has-order_meta",
         ] {
             assert!(found.first().is_none_or(|first| first.detail.contains(part)), "{found:#?}");
@@ -308,20 +308,20 @@ async fn a_written_rule_ignores_no_rows_and_a_broken_query_is_named() {
     let site = Site::sqlite();
     site.execute(SCHEMA).await;
     let with = |query: &str| {
-        let rule = toml::Table::from_iter([("query".to_owned(), query.into())]);
+        let rule = [("query".to_owned(), query.into()), ("kind".to_owned(), "counted".into())];
+        let rule = toml::Table::from_iter(rule.into_iter().take(if query.contains("total") { 2 } else { 1 }));
         let tables = [("database", "db", site.database.to_table()), ("rule", "mine", rule)];
         let tables = tables.map(|(key, name, table)| {
             (key.to_owned(), toml::Table::from_iter([(name.to_owned(), table.into())]).into())
         });
         Learned { tables: tables.into_iter().collect(), ..Learned::default() }
     };
-    let mut checker = begin(&site, &with("SELECT id FROM orders; \n")).await;
-    // It is the user's own, so it is not quoted.
-    assert!(
-        check(&site, &mut checker).await[0]
-            .detail
-            .starts_with("mine, but found a row that may be from before the load\n")
-    );
+    for query in ["SELECT id FROM orders; \n", "SELECT id, 7 AS total FROM orders"] {
+        let mut checker = begin(&site, &with(query)).await;
+        // It is the user's own, so it is not quoted.
+        let detail = &check(&site, &mut checker).await[0].detail;
+        assert!(detail.starts_with("mine, but found a row that may be from before the load\n"), "{detail}");
+    }
     let mut checker = begin(&site, &with("SELECT id FROM orders WHERE id > 1")).await;
     site.execute(&order(100)[0]).await;
     assert!(check(&site, &mut checker).await[0].detail.starts_with("mine, but found id = 100\n"));
