@@ -5,7 +5,7 @@
 #
 # Without EXECUTABLE, there are two: veil:latest from `veil`, for nodes, and veil-loadgen:latest from `loadgen`. Both
 # are built in release mode, unless they are up to date. TAG is veil:latest by default. With `evaluation` as
-# EXECUTABLE, the image is the one that runs on Kubernetes need.
+# EXECUTABLE, it makes the image for the `kubernetes` driver.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
