@@ -57,7 +57,10 @@ fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
     let trial = finding.trial.and_then(|index| run.trials.get(index));
     // While a check waits, the load pauses.
     let loaded = trial.and_then(|trial| run.rows().due_between(trial.healed_s, trial.ended_s).last());
-    let loaded_s = loaded.filter(|_| finding.rule != Rule::Steady).map(|last| last.due_s());
+    let loaded_s = match finding.rule {
+        Rule::Steady => finding.span_s.map(|(_, to_s)| to_s),
+        _ => loaded.map(|last| last.due_s()),
+    };
     loaded_s.or(trial.map(|trial| trial.ended_s)).unwrap_or(run.end_s()).ceil()
 }
 
@@ -100,13 +103,13 @@ pub fn scenario(mut scenario: Scenario, run: &RunDirectory, length_s: f64) -> Sc
 /// The answers of a control to the requests that were not steady in its run. Later runs of a hunt take them as their reference.
 pub fn usual_answers(run: &RunDirectory) -> Vec<(String, Answers)> {
     let (Some(Ok(control)), Some(last)) = (control_of(run), run.trials.last()) else { return Vec::new() };
-    let span_s = (last.healed_s.midpoint(last.ended_s), last.ended_s);
-    let names = run
-        .unsteady
-        .iter()
-        .map(|one| &one.subject)
-        .filter(|name| reference_in(control, name, span_s).is_ok());
-    names.filter_map(|name| Some((name.clone(), answers_to(control, name, span_s)?.1))).collect()
+    let usual = run.unsteady.iter().filter_map(|one| {
+        let to_s = one.counted_s.unwrap_or(last.ended_s);
+        let span_s = (last.healed_s.midpoint(to_s), to_s);
+        reference_in(control, &one.subject, span_s).ok()?;
+        Some((one.subject.clone(), answers_to(control, &one.subject, span_s)?.1))
+    });
+    usual.collect()
 }
 
 /// Whether a request that was not steady is as good as in the control; an error says why that is unknown.

@@ -112,6 +112,8 @@ pub struct Unsteady {
     pub requests: u64,
     /// How many of those were errors or timeouts.
     pub failed: u64,
+    /// When the count of those answers ended. The trial may have gone on, with a pause of the load or with checks.
+    pub counted_s: Option<f64>,
 }
 
 impl Row for Unsteady {
@@ -120,6 +122,7 @@ impl Row for Unsteady {
 
     fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
         bounds.most("failed", self.failed, self.requests)?;
+        self.counted_s.map_or(Ok(()), |at_s| bounds.time_s("counted_s", at_s))?;
         bounds.text("subject", &self.subject, 16 << 10)?;
         bounds.text("detail", &self.detail, 16 << 10)
     }

@@ -315,7 +315,9 @@ impl Steady<'_> {
             if deadline.has_passed() {
                 let earlier = std::mem::replace(&mut progress, endpoints.progress(confidence));
                 if !may_extend || began.elapsed() >= LONGEST_WATCH || [0, earlier].contains(&progress) {
-                    return endpoints.conclude(confidence);
+                    let mut found = endpoints.conclude(confidence);
+                    found.iter_mut().for_each(|one| one.counted_s = Some(self.start.elapsed().as_secs_f64()));
+                    return found;
                 }
                 deadline = Deadline::after(limit.max(round));
             }

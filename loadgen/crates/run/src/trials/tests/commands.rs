@@ -47,7 +47,7 @@ fn pass_time(script: &mut Script, run: &RunDirectory) {
 }
 
 /// Makes a run and, if it needs one, its control.
-fn with_control(
+pub(super) fn with_control(
     script: &mut Script,
     scenario: &Scenario,
     hunt: Option<Arc<Plan>>,

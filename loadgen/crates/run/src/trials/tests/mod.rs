@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 
 use self::{
     application::{Bug, Script},
-    commands::{Conclusion, hunt, plain},
+    commands::{Conclusion, hunt, plain, with_control},
     simulation::run,
 };
 
@@ -269,6 +269,28 @@ fn errors_that_only_a_pause_of_the_load_cures_are_a_failure() {
     (scenario.load.stages[0].rate_from, scenario.load.stages[0].rate_to) = (100.0, 100.0);
     let Conclusion { verdict, reasons } = hunt(&script, &scenario, &[]);
     assert!(verdict == Verdict::Fail && reasons[0].contains("after the load had paused"), "{reasons:?}");
+}
+
+#[test]
+fn a_control_leaves_out_the_pause_that_follows_the_decisive_answers() {
+    let (script, mut scenario, _) = draw(0);
+    let mut script = Script {
+        replicas: script.replicas,
+        latencies: script.latencies,
+        bugs: vec![Bug::Errors { request: 0, replica: None, share: 1.0, hangs: false }],
+        ..Script::default()
+    };
+    scenario.faults.retain(|fault| fault.kind.name() == "kill");
+    scenario.faults.truncate(1);
+    (scenario.load.stages[0].rate_from, scenario.load.stages[0].rate_to) = (100.0, 100.0);
+    let (run, found) = with_control(&mut script, &scenario, None, &[]);
+    assert!(found.iter().any(loadgen_judge::Finding::is_failure), "{found:?}");
+    let (trial, control) = (&run.trials[1], run.control.as_ref().unwrap().as_ref().unwrap());
+    let wait_s = scenario.cluster.convergence().unwrap().as_secs_f64();
+    // The pause lasts for a sixth of the wait, and the control's length is rounded up.
+    let expected_s = trial.healed_s + wait_s..trial.ended_s - wait_s / 6.0 + 1.0;
+    let length_s = control.scenario.load.length().as_secs_f64();
+    assert!(expected_s.contains(&length_s), "{length_s} is not in {expected_s:?}");
 }
 
 #[test]
