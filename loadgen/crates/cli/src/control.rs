@@ -35,7 +35,7 @@ pub fn execute_with_control(options: RunOptions, reseed: Option<Reseed>) -> Resu
     let found = findings::find(&run, &failovers, &[], &limit::evaluate(&run, &failovers));
     let causes = Vec::from_iter(found.iter().filter(|one| !one.is_consequence(&found)));
     if let Some(length_s) =
-        control::length(&run, &causes, control::length_for_exits(&run.excused, run.end_s()))
+        control::length(&run, &causes, &found, control::length_for_exits(&run.excused, run.end_s()))
     {
         console::remark(format_args!(
             "running a control without faults for {length_s:.0} s, to see what the load alone does"

@@ -16,7 +16,7 @@ use crate::{
     Doubt, Finding, Kind, Observations, Rule, Variant,
     excuses::{CONTROL, LOST_CONNECTION, decisive},
     service::{
-        Answers, Confidence, Service,
+        Answers, Confidence, DECIDING_S, Service,
         recorded::{answers_to, control_of, dead_at_end, reference_in},
     },
 };
@@ -58,7 +58,7 @@ fn length_for(finding: &Finding, run: &RunDirectory) -> f64 {
     // While a check waits, the load pauses.
     let loaded = trial.and_then(|trial| run.rows().due_between(trial.healed_s, trial.ended_s).last());
     let loaded_s = match finding.rule {
-        Rule::Steady => finding.span_s.map(|(_, to_s)| to_s),
+        Rule::Steady => decisive(finding).map(|(_, to_s)| to_s),
         _ => loaded.map(|last| last.due_s()),
     };
     loaded_s.or(trial.map(|trial| trial.ended_s)).unwrap_or(run.end_s()).ceil()
@@ -75,11 +75,18 @@ pub fn length_for_exits(excused: &[Excused], load_s: f64) -> Option<f64> {
     Some(load_s * (EXITS / fewest as f64).min(1.0))
 }
 
-/// How long the control of a run with these findings has to be, s; `None` if it needs none, or has a failure that none can change.
-pub fn length(run: &RunDirectory, findings: &[&Finding], exits_s: Option<f64>) -> Option<f64> {
+/// How long the control has to be for these `causes` among `all` findings of a run, s; `None` if the run needs no control, or
+/// has a failure that no control can change.
+pub fn length(run: &RunDirectory, causes: &[&Finding], all: &[Finding], exits_s: Option<f64>) -> Option<f64> {
     let (open, others): (Vec<&Finding>, _) =
-        findings.iter().copied().partition(|one| applies_to(one, &run.scenario));
-    let lengths = open.iter().map(|one| length_for(one, run)).chain(exits_s);
+        causes.iter().copied().partition(|one| applies_to(one, &run.scenario));
+    // If the control clears a cause, its consequences are judged by the same control.
+    let consequences = all.iter().filter(|one| !open.is_empty() && one.is_consequence(all));
+    let later = consequences.filter_map(|one| match one.kind {
+        Kind::Outage | Kind::Unavailable => one.span_s.map(|(from_s, _)| from_s + DECIDING_S),
+        _ => applies_to(one, &run.scenario).then(|| length_for(one, run)),
+    });
+    let lengths = open.iter().map(|one| length_for(one, run)).chain(later).chain(exits_s);
     lengths.reduce(f64::max).filter(|_| !others.iter().any(|one| one.is_failure()))
 }
 

@@ -189,7 +189,7 @@ impl Parent {
             .zip(self.args.exit_control)
             .map(|(own, most)| own.min(most));
         let has_copy = self.args.ask && may_need_control(&run.scenario) && !run.scenario.cluster.is_running();
-        let Some(length_s) = control::length(run, &new, exits_s).filter(|_| has_copy) else {
+        let Some(length_s) = control::length(run, &new, all, exits_s).filter(|_| has_copy) else {
             return Ok(None);
         };
         let first = new.iter().find(|one| control::applies_to(one, &run.scenario));

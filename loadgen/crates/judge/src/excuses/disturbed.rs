@@ -87,7 +87,8 @@ pub(super) fn whole_run(Broken { run, limit, report, .. }: &Broken) -> Option<St
 
 /// The part of a failed wait whose answers have decided it.
 pub(crate) fn decisive(finding: &Finding) -> Option<(f64, f64)> {
-    let (from_s, to_s) = finding.span_s?;
+    let (from_s, ended_s) = finding.span_s?;
+    let to_s = finding.unsteady.as_ref().and_then(|one| one.counted_s).unwrap_or(ended_s);
     Some((to_s - ((to_s - from_s) / 3.0).max(DECIDING_S), to_s))
 }
 

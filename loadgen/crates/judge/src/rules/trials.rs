@@ -35,7 +35,7 @@ pub(super) fn unsteady(run: &Observations) -> Vec<Finding> {
         Some(Finding {
             variant: Some(variant(subject.clone())),
             members: Vec::from_iter(one.node.map(|id| run.member(id))),
-            span_s: Some((last.healed_s, one.counted_s.unwrap_or(last.ended_s))),
+            span_s: Some((last.healed_s, last.ended_s)),
             evidence: vec![detail.clone()],
             unsteady: Some(one.clone()),
             ..Finding::new(kind, Rule::Steady, format!("{subject} {what}: {detail}"))

@@ -32,7 +32,7 @@ impl Conclusion {
     }
 }
 
-fn judge(run: &RunDirectory, accepted: &[String]) -> Vec<Finding> {
+pub(super) fn judge(run: &RunDirectory, accepted: &[String]) -> Vec<Finding> {
     let failovers = failover::analyse(run);
     let mut all = findings::find(run, &failovers, &[], &limit::evaluate(run, &failovers));
     all.retain(|one| !accepted.contains(&one.signature()));
@@ -47,7 +47,7 @@ fn pass_time(script: &mut Script, run: &RunDirectory) {
 }
 
 /// Makes a run and, if it needs one, its control.
-pub(super) fn with_control(
+fn with_control(
     script: &mut Script,
     scenario: &Scenario,
     hunt: Option<Arc<Plan>>,
@@ -58,7 +58,7 @@ pub(super) fn with_control(
     let found = judge(&first, accepted);
     let causes = Vec::from_iter(found.iter().filter(|one| !one.is_consequence(&found)));
     let Some(length_s) =
-        control::length(&first, &causes, control::length_for_exits(&first.excused, first.end_s()))
+        control::length(&first, &causes, &found, control::length_for_exits(&first.excused, first.end_s()))
     else {
         return (first, found);
     };

@@ -8,14 +8,14 @@ mod simulation;
 
 use std::{fmt::Write as _, time::Duration};
 
-use loadgen_judge::verdict::Verdict;
+use loadgen_judge::{Finding, Kind, Rule, control, verdict::Verdict};
 use loadgen_scenario::{Limit, Scenario};
 use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use self::{
     application::{Bug, Script},
-    commands::{Conclusion, hunt, plain, with_control},
+    commands::{Conclusion, hunt, judge, plain},
     simulation::run,
 };
 
@@ -274,7 +274,7 @@ fn errors_that_only_a_pause_of_the_load_cures_are_a_failure() {
 #[test]
 fn a_control_leaves_out_the_pause_that_follows_the_decisive_answers() {
     let (script, mut scenario, _) = draw(0);
-    let mut script = Script {
+    let script = Script {
         replicas: script.replicas,
         latencies: script.latencies,
         bugs: vec![Bug::Errors { request: 0, replica: None, share: 1.0, hangs: false }],
@@ -283,14 +283,20 @@ fn a_control_leaves_out_the_pause_that_follows_the_decisive_answers() {
     scenario.faults.retain(|fault| fault.kind.name() == "kill");
     scenario.faults.truncate(1);
     (scenario.load.stages[0].rate_from, scenario.load.stages[0].rate_to) = (100.0, 100.0);
-    let (run, found) = with_control(&mut script, &scenario, None, &[]);
-    assert!(found.iter().any(loadgen_judge::Finding::is_failure), "{found:?}");
-    let (trial, control) = (&run.trials[1], run.control.as_ref().unwrap().as_ref().unwrap());
+    let run = run(&script, &scenario, None);
+    let (found, trial) = (judge(&run, &[]), &run.trials[1]);
+    let cause = found.iter().find(|one| one.rule == Rule::Steady).unwrap();
+    let length_s = |all: &[Finding]| control::length(&run, &[cause], all, None).unwrap();
     let wait_s = scenario.cluster.convergence().unwrap().as_secs_f64();
     // The pause lasts for a sixth of the wait, and the control's length is rounded up.
     let expected_s = trial.healed_s + wait_s..trial.ended_s - wait_s / 6.0 + 1.0;
-    let length_s = control.scenario.load.length().as_secs_f64();
-    assert!(expected_s.contains(&length_s), "{length_s} is not in {expected_s:?}");
+    assert!(expected_s.contains(&length_s(&[])), "{} is not in {expected_s:?}: {found:?}", length_s(&[]));
+
+    // The load alone may have caused an outage that began after the count.
+    let mut outage = cause.clone();
+    (outage.kind, outage.rule, outage.unsteady) = (Kind::Outage, Rule::NoOutage, None);
+    outage.span_s = Some((trial.ended_s - 1.0, trial.ended_s));
+    assert!(length_s(&[cause.clone(), outage]) >= trial.ended_s);
 }
 
 #[test]
