@@ -133,10 +133,13 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
     }
     // A request may only have seemed to fail against a reference that was too good.
     let is_near = now.ok > 0 && reference.is_noisy() && !reference.suspects(&now);
+    // Errors such as those of a rate limit come in bursts, which the decisive part of the control may have missed.
+    let wait_s = (finding.span_s.map_or(span_s.0, |(from_s, _)| from_s.min(span_s.0)), span_s.1);
+    let has_errors = answers_to(control, &one.subject, wait_s).is_some_and(|(_, all)| all.failed > 0);
     match (reference.compare(&now, Confidence::Likely), one.state) {
         (Service::AsGood, _) => Ok(true),
-        // The run has picked its worst request and replica, so chance explains much in a system that has many errors anyway.
-        (Service::Failing, _) if reference.is_noisy() && !reference.is_far_better_than(&now) => {
+        // The run has picked its worst request and replica, so chance explains much in a system that has errors anyway.
+        (Service::Failing, _) if has_errors && !reference.is_far_better_than(&now) => {
             Err(WITHIN_NOISE.to_owned())
         }
         (Service::Failing | Service::Slow, _) => Ok(false),

@@ -19,9 +19,9 @@ use self::{
     simulation::run,
 };
 
-/// Rare cases: a machine that becomes quiet just before a wait ends, a lucky moment of a failing request, and a quota that
-/// ends near the first fault.
-const HARD_SEEDS: [u64; 3] = [189, 271, 454];
+/// Rare cases: a machine that becomes quiet just before a wait ends, a lucky moment of a failing request, a quota that
+/// ends near the first fault, and two controls that end between the bursts of a rate limit.
+const HARD_SEEDS: [u64; 5] = [189, 271, 454, 87, 406];
 
 fn seeds() -> Vec<u64> {
     let Ok(text) = std::env::var("SEEDS") else { return (0..20).chain(HARD_SEEDS).collect() };
