@@ -16,7 +16,7 @@ use crate::{
     Doubt, Finding, Kind, Observations, Rule, Variant,
     excuses::{CONTROL, LOST_CONNECTION, decisive},
     service::{
-        Answers, Confidence, DECIDING_S, Service,
+        Answers, Confidence, Reference, Service,
         recorded::{answers_to, control_of, dead_at_end, reference_in},
     },
 };
@@ -83,7 +83,7 @@ pub fn length(run: &RunDirectory, causes: &[&Finding], all: &[Finding], exits_s:
     // If the control clears a cause, its consequences are judged by the same control.
     let consequences = all.iter().filter(|one| !open.is_empty() && one.is_consequence(all));
     let later = consequences.filter_map(|one| match one.kind {
-        Kind::Outage | Kind::Unavailable => one.span_s.map(|(from_s, _)| from_s + DECIDING_S),
+        Kind::Outage | Kind::Unavailable => one.span_s.map(|(_, to_s)| to_s),
         _ => applies_to(one, &run.scenario).then(|| length_for(one, run)),
     });
     let lengths = open.iter().map(|one| length_for(one, run)).chain(later).chain(exits_s);
@@ -135,13 +135,15 @@ fn is_usual(finding: &Finding, run: &Observations, control: &RunDirectory) -> Re
     let is_near = now.ok > 0 && reference.is_noisy() && !reference.suspects(&now);
     // Errors such as those of a rate limit come in bursts, which the decisive part of the control may have missed.
     let wait_s = (finding.span_s.map_or(span_s.0, |(from_s, _)| from_s.min(span_s.0)), span_s.1);
-    let has_errors = answers_to(control, &one.subject, wait_s).is_some_and(|(_, all)| all.failed > 0);
+    let with_errors = answers_to(control, &one.subject, wait_s).filter(|(_, all)| all.failed > 0);
+    let may_be_noise = with_errors.is_some_and(|(kind, all)| {
+        !reference.is_far_better_than(&now)
+            || !Reference::of(all, kind, &control.scenario).is_far_better_than(&now)
+    });
     match (reference.compare(&now, Confidence::Likely), one.state) {
         (Service::AsGood, _) => Ok(true),
         // The run has picked its worst request and replica, so chance explains much in a system that has errors anyway.
-        (Service::Failing, _) if has_errors && !reference.is_far_better_than(&now) => {
-            Err(WITHIN_NOISE.to_owned())
-        }
+        (Service::Failing, _) if may_be_noise => Err(WITHIN_NOISE.to_owned()),
         (Service::Failing | Service::Slow, _) => Ok(false),
         (Service::TooFew, State::Unknown) | (_, State::Failing | State::Unanswered) if is_near => Ok(true),
         (Service::TooFew | Service::Suspect, _) => Err(WITHIN_NOISE.to_owned()),

@@ -295,7 +295,7 @@ fn a_control_leaves_out_the_pause_that_follows_the_decisive_answers() {
     // The load alone may have caused an outage that began after the count.
     let mut outage = cause.clone();
     (outage.kind, outage.rule, outage.unsteady) = (Kind::Outage, Rule::NoOutage, None);
-    outage.span_s = Some((trial.ended_s - 1.0, trial.ended_s));
+    outage.span_s = Some((trial.ended_s - 5.0, trial.ended_s));
     assert!(length_s(&[cause.clone(), outage]) >= trial.ended_s);
 }
 
